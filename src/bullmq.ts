@@ -28,4 +28,4 @@ export type {
   RateLimiterOptions,
   RepeatOptions,
   WorkerOptions,
-} from "./bullmq/types.ts";
+} from "./bullmq/option-types.ts";

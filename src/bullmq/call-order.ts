@@ -3,7 +3,7 @@
  * an `add` could overtake it, count as a duplicate, and be lost. Only calls that conflict wait.
  */
 import { type Placed, PlacedSet } from "../base/placed-set.ts";
-import type { JobsOptions } from "./types.ts";
+import type { JobsOptions } from "./option-types.ts";
 
 export class CallOrder {
   /** The calls that are under way, by their marks. */

@@ -2,7 +2,7 @@
 import { limits } from "../base/limits.ts";
 import type { FoundTask } from "../client/queues/seen-task.ts";
 import type { StoredTask, Tasks } from "./job-store.ts";
-import type { JobState, JobType } from "./types.ts";
+import type { JobState, JobType } from "./option-types.ts";
 
 type Listed = FoundTask<unknown, unknown>;
 

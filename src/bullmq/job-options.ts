@@ -8,7 +8,12 @@ import { present } from "../base/present.ts";
 import { shown } from "../base/shown-value.ts";
 import type { TaskOptions } from "../client/queues/queue-options.ts";
 import { checkOptions, notSupported, ways } from "./refusals.ts";
-import type { BackoffOptions, DeduplicationOptions, JobsOptions, StoredOptions } from "./types.ts";
+import type {
+  BackoffOptions,
+  DeduplicationOptions,
+  JobsOptions,
+  StoredOptions,
+} from "./option-types.ts";
 
 const jobOptionNames: readonly (keyof JobsOptions)[] = [
   "jobId",

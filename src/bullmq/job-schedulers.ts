@@ -14,7 +14,7 @@ import { storedOptions, taskOptionsOf } from "./job-options.ts";
 import { hasCode, type Tasks } from "./job-store.ts";
 import { notSupported } from "./refusals.ts";
 import { timingOf } from "./repeat-options.ts";
-import type { JobSchedulerJson, JobsOptions, RepeatOptions } from "./types.ts";
+import type { JobSchedulerJson, JobsOptions, RepeatOptions } from "./option-types.ts";
 
 type Schedule = SeenSchedule<unknown>;
 type Candidate = Partial<Pick<SeenTask<unknown>, "metadata" | "deliveries" | "losses">> & {
@@ -84,6 +84,17 @@ export async function removeScheduler(tasks: Tasks, id: string): Promise<boolean
   if (schedule.unfinished !== undefined && (await wouldBeDelayed(tasks, schedule)))
     await tasks.cancel(Number(schedule.unfinished), { state: "waiting" });
   return true;
+}
+
+/** After a purge of a queue without schedulers: another client may have added one just before it. */
+export async function restoreFirstJobs(tasks: Tasks): Promise<void> {
+  for (const { schedule } of await listSchedules(tasks)) {
+    const first = (await read(tasks, schedule))?.initialTask;
+    if (first === undefined || (await tasks.task(first))?.state !== "cancelled") continue;
+    await tasks.schedules.run(schedule).catch((error: unknown) => {
+      if (!hasCode(error, "EXISTS") && !hasCode(error, "NOSCHEDULE")) throw error;
+    });
+  }
 }
 
 /** Recognizes the due jobs of these schedules, which only their scheduler may remove. */

@@ -1,6 +1,7 @@
 /** The Truba queue behind a BullMQ queue, which exists as soon as anything uses it. */
 import { type ErrorCode, errorText, TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
+import type { PushEachError } from "../client/queues/push-each-error.ts";
 import type { TaskName } from "../client/queues/queue-options.ts";
 import type { QueueChanges } from "../client/queues/queue-policies.ts";
 import type { Queue } from "../client/queues/queue.ts";
@@ -12,7 +13,7 @@ import type { QueueStats } from "../protocol/results/queue-results.ts";
 import { CallOrder } from "./call-order.ts";
 import { badValue, clamped, isInteger } from "./job-options.ts";
 import { notSupported } from "./refusals.ts";
-import type { QueueBaseOptions } from "./types.ts";
+import type { QueueBaseOptions } from "./option-types.ts";
 
 /** Values and results go in as JSON text, because BullMQ accepts all that `JSON.stringify` does. */
 export type Tasks = Queue<string, unknown, unknown, string>;
@@ -82,6 +83,8 @@ export class JobStore {
         } catch (error) {
           if (!hasCode(error, "NOQUEUE") && !hasCode(error, "NOEVENTS")) throw error;
           if (this.#ready === ready) this.#ready = undefined;
+          // The first parts of a long `addBulk` may have run already.
+          if ((error as Partial<PushEachError>).pushed?.length) throw error;
         }
       }
     } finally {

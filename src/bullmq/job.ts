@@ -23,7 +23,8 @@ import {
   type Tasks,
 } from "./job-store.ts";
 import { checkOptions, defineRefusals, notSupported, refusedMembers, ways } from "./refusals.ts";
-import type { JobProgress, JobsOptions, JobState, RepeatOptions, Untyped } from "./types.ts";
+import type { JobProgress, JobsOptions, JobState, RepeatOptions } from "./option-types.ts";
+import type { Untyped } from "./untyped.ts";
 
 /** The Queue or Worker that has made a job. */
 export interface JobOwner {

@@ -11,7 +11,8 @@ import { scheduleOf } from "./job-schedulers.ts";
 import { hasCode, type JobStore } from "./job-store.ts";
 import { type Job, type JobOwner, jobOf, storedJobOf } from "./job.ts";
 import { notSupported } from "./refusals.ts";
-import type { JobProgress, Untyped, WorkerOptions } from "./types.ts";
+import type { JobProgress, WorkerOptions } from "./option-types.ts";
+import type { Untyped } from "./untyped.ts";
 
 /** The signal aborts when the job is cancelled, or its lock is lost. */
 export type Processor<Data = Untyped, Result = Untyped, Name extends string = string> = (

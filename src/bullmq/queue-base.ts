@@ -4,7 +4,8 @@ import { TrubaError } from "../base/errors.ts";
 import type { Truba } from "../client/truba.ts";
 import { JobStore } from "./job-store.ts";
 import { checkOptions, defineRefusals, notSupported, refusedMembers, ways } from "./refusals.ts";
-import { type QueueBaseOptions, redisOptions, type Untyped } from "./types.ts";
+import { type QueueBaseOptions, redisOptions } from "./option-types.ts";
+import type { Untyped } from "./untyped.ts";
 
 /** The static member in which `withTruba` gives a class its database. */
 export const database = Symbol("database");

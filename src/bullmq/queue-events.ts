@@ -5,7 +5,8 @@ import { alreadyRunning, failedReasonOf } from "./job-errors.ts";
 import { hasCode, idOf } from "./job-store.ts";
 import { keepRunning } from "./keep-running.ts";
 import { QueueBase } from "./queue-base.ts";
-import type { JobProgress, QueueEventsOptions, Untyped } from "./types.ts";
+import type { JobProgress, QueueEventsOptions } from "./option-types.ts";
+import type { Untyped } from "./untyped.ts";
 
 export interface QueueEventsListener<Result = Untyped> {
   completed: (event: { jobId: string; returnvalue: Result; prev?: string }, id: string) => void;

@@ -4,7 +4,7 @@ import { listSchedules } from "./job-schedulers.ts";
 import { type Job, type JobOwner, storedJobOf } from "./job.ts";
 import { QueueBase } from "./queue-base.ts";
 import { notSupported, ways } from "./refusals.ts";
-import type { JobState, JobType, QueueOptions } from "./types.ts";
+import type { JobState, JobType, QueueOptions } from "./option-types.ts";
 
 /** A Queue reports only the calls that were made on it. */
 export interface QueueListener<J extends Job = Job> {

@@ -10,6 +10,7 @@ import {
   getSchedulers,
   listSchedules,
   removeScheduler,
+  restoreFirstJobs,
   upsertScheduler,
 } from "./job-schedulers.ts";
 import { idOf, type Tasks } from "./job-store.ts";
@@ -23,8 +24,8 @@ import type {
   JobType,
   QueueOptions,
   RepeatOptions,
-  Untyped,
-} from "./types.ts";
+} from "./option-types.ts";
+import type { Untyped } from "./untyped.ts";
 
 export class Queue<
   Data = Untyped,
@@ -130,10 +131,12 @@ export class Queue<
         tasks.schedules.list({ count: 1 }),
         tasks.count(),
       ]);
-      // A purge is far quicker, but takes the due job of a scheduler, also of one that is new by then.
+      // A purge is far quicker, but takes the due job of a scheduler.
       const isLong = counts.waiting + (delayed ? counts.delayed : 0) > limits.listMaxCount;
-      if (isLong && schedules.length === 0)
-        return void (await tasks.purge({ keepDelayed: !delayed }));
+      if (isLong && schedules.length === 0) {
+        await tasks.purge({ keepDelayed: !delayed });
+        return restoreFirstJobs(tasks);
+      }
       // Listing backwards spares what is added meanwhile.
       const all = { count: Infinity, beforeMs: Infinity, asc: false };
       const types: JobType[] = ["waiting", "prioritized"];

@@ -3,7 +3,7 @@ import { limits } from "../base/limits.ts";
 import type { ScheduleOptions } from "../client/schedules.ts";
 import { badValue, clamped } from "./job-options.ts";
 import { checkOptions, notSupported } from "./refusals.ts";
-import type { RepeatOptions } from "./types.ts";
+import type { RepeatOptions } from "./option-types.ts";
 
 const aliases: Readonly<Record<string, string>> = {
   "@secondly": "* * * * * *",

@@ -2,7 +2,7 @@
 import { limits } from "../base/limits.ts";
 import { badValue, clamped } from "./job-options.ts";
 import { checkOptions } from "./refusals.ts";
-import type { RateLimiterOptions, WorkerOptions } from "./types.ts";
+import type { RateLimiterOptions, WorkerOptions } from "./option-types.ts";
 
 export const workerDefaults = {
   autorun: true,

@@ -20,7 +20,8 @@ import {
 import { QueueBase } from "./queue-base.ts";
 import { defineRefusals, notSupported, refusedMembers, ways } from "./refusals.ts";
 import { settingsCheckMs, SharedSettings } from "./shared-settings.ts";
-import type { Untyped, WorkerOptions } from "./types.ts";
+import type { WorkerOptions } from "./option-types.ts";
+import type { Untyped } from "./untyped.ts";
 import {
   checkedConcurrency,
   settingsOf,
@@ -154,6 +155,8 @@ export class Worker<
         // As in BullMQ, a worker holds only the jobs that it runs, whatever its connection does.
         prefetch: 1,
         detached: true,
+        // With one stall allowed, any crash would make all running jobs repeat one at a time.
+        isolate: false,
         signal: this.#closed.signal,
         onDead: (task: SeenTask<unknown>, { message }: Error) => this.#onDead(task, message),
         onError: (error: unknown, task: unknown) => {

@@ -51,11 +51,17 @@ suite("truba/bullmq keeps the order of calls", () => {
     queue.addBulk([{ name: "a", data: 1 }]),
     queue.add("b", 1),
   ]);
-  leaves("drain beside another client's first scheduler", ["daily"], async (queue) => {
-    const other = new (withTruba(db).Queue)(queue.name);
-    await other.waitUntilReady();
-    return [queue.drain(), other.upsertJobScheduler("daily", { every: 86_400_000 })];
-  });
+  for (const length of [0, 1_001])
+    leaves(
+      `drain of ${length} beside another client's first scheduler`,
+      ["daily"],
+      async (queue) => {
+        await queue.addBulk(Array.from({ length }, () => ({ name: "old", data: 1 })));
+        const other = new (withTruba(db).Queue)(queue.name);
+        await other.waitUntilReady();
+        return [queue.drain(), other.upsertJobScheduler("daily", { every: 86_400_000 })];
+      },
+    );
 
   test("remove, resume, pause", async () => {
     const queue = new (withTruba(db).Queue)("paused");

@@ -91,7 +91,9 @@ function checkConstructs(source: Source): Finding[] {
     findings.push(source.finding(node, "construct", text));
   };
   new Visitor({
-    TSAnyKeyword: (node) => report(node, "any: use unknown and a guard"),
+    TSAnyKeyword: (node) => {
+      if (source.path !== "src/bullmq/untyped.ts") report(node, "any: use unknown and a guard");
+    },
     TSNonNullExpression: (node) => report(node, "!: use must() of src/base/assert.ts, or a branch"),
     TSEnumDeclaration: (node) => report(node, "enum: use a union of strings, or a const table"),
     TSParameterProperty: (node) => report(node, "parameter property: declare the field"),

@@ -41,6 +41,8 @@ export interface TaskHolder {
   readonly renewsLeases: boolean;
   /** Its leases outlast the connection. */
   readonly isDetached?: boolean;
+  /** It runs suspects alone. */
+  readonly isolates?: boolean;
   /** Called once per task, when it is settled or lost. */
   gone(held: HeldTask): void;
   /** Called with 1 when one of its tasks begins to wait for a full node, and with -1 afterwards. */
@@ -107,7 +109,7 @@ export class HeldTask implements Placed {
     this.deliveries = delivered.deliveries;
     this.losses = delivered.losses ?? 0;
     this.isLast = delivered.last === true;
-    this.isSuspect = delivered.alone === true;
+    this.isSuspect = delivered.alone === true && holder?.isolates === true;
     this.isProvisional = delivered.provisional === true;
     this.pushedAtMs = delivered.pushedAtMs;
     this.expiresAtMs = delivered.expiresAtMs;

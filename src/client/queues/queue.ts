@@ -306,7 +306,7 @@ export class Queue<In, Out = In, Result = unknown, ResultInput = unknown> {
   }
 
   /**
-   * Yields the queue's events in order, starting now or after `after`. Requires `keep`.
+   * Yields each `SeenEvent` of the queue in order, starting now or after `after`. Requires `keep`.
    * @example for await (const { type, task } of emails.events()) console.log(type, task);
    */
   events(options?: EventsOptions): SeenEvents<Result, Out> {

@@ -32,6 +32,7 @@ export interface TaskFeedOptions {
 
 export class TaskFeed implements TaskHolder {
   readonly isDetached: boolean;
+  readonly isolates: boolean;
   isClosed = false;
   renewsLeases = true;
   /** The number of finished tasks that wait for a full node. Each occupies a handler. */
@@ -55,6 +56,7 @@ export class TaskFeed implements TaskHolder {
   ) {
     this.#options = options;
     this.isDetached = options.detached === true;
+    this.isolates = options.isolates === true;
     this.#keeper = keeper;
     this.#listener = listener;
     const name = options.name?.slice(0, limits.workerNameMaxLength);

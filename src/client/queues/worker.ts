@@ -48,6 +48,8 @@ export interface WorkOptions<Out = unknown, DeadOut = Out> {
    * after a crash or `close`, it returns only then. Default false. It needs feature level 4.
    */
   readonly detached?: boolean;
+  /** Whether a task that keeps losing its worker runs alone, to spare the others. Default true. */
+  readonly isolate?: boolean;
   /**
    * After this time the handler's signal aborts and the task backs off. A handler that ignores its
    * signal keeps running beside the next one, and a warning is logged. Default: no limit.
@@ -83,6 +85,7 @@ export const workNames: NamesOf<WorkOptions> = {
   prefetch: true,
   lease: true,
   detached: true,
+  isolate: true,
   timeout: true,
   backoff: true,
   signal: true,
@@ -119,9 +122,10 @@ export class Worker<Out> extends HandlerPool<Task<unknown>> {
     super(parts.caller, parts.running, `queue "${parts.keeper.queue}"`, options as WorkOptions);
     this.#parts = parts;
     this.#handler = handler;
-    const { prefetch, onDead, detached = false } = options;
-    if (typeof detached !== "boolean")
-      throw new TrubaError("BADVALUE", `detached is ${shown(detached)}; it must be true or false`);
+    const { prefetch, onDead, detached = false, isolate = true } = options;
+    for (const [name, flag] of Object.entries({ detached, isolate }))
+      if (typeof flag !== "boolean")
+        throw new TrubaError("BADVALUE", `${name} is ${shown(flag)}; it must be true or false`);
     if (onDead !== undefined) functionGiven(onDead, "onDead");
     if (prefetch !== undefined) atLeastOne(prefetch, "prefetch");
     this.#prefetch = prefetch;
@@ -131,7 +135,7 @@ export class Worker<Out> extends HandlerPool<Task<unknown>> {
       onOverdue: prefetch === undefined ? () => this.#window.reset() : undefined,
       lease: options.lease,
       name: options.name,
-      isolates: true,
+      isolates: isolate,
       detached,
       freeHandlers: () => this.#freeHandlers,
       onMissing: (error: Error) => this.reportMissing(error),

@@ -126,6 +126,19 @@ export const working: Scenarios = {
     await s.seeQueue("closed", queue);
   },
 
+  async "jobs that have stalled together run again together"(s) {
+    const queue = s.queue();
+    await addMany(queue, 3);
+    const options = { concurrency: 3, stalledInterval: 20 };
+    const lost = s.worker(endless, { ...options, lockDuration: 1_000 });
+    await s.emitted(3, "Worker active");
+    await lost.close(true);
+    const gate = s.gate();
+    s.worker(() => gate.opened, { ...options, lockDuration: hourMs });
+    await s.emitted(6, "Worker active");
+    await s.seeQueue("again", queue);
+  },
+
   async "a paused queue accepts jobs and starts none"(s) {
     const queue = s.queue();
     s.see("pause", [await queue.isPaused(), await queue.pause(), await queue.pause()]);

@@ -1,8 +1,5 @@
 /** The supported part of BullMQ's options, under its names. Times are in ms unless stated. */
-
-/** Programs that are written for BullMQ use the data of an untyped job without a cast. */
-// oxlint-disable-next-line typescript/no-explicit-any
-export type Untyped = any;
+import type { Untyped } from "./untyped.ts";
 
 /** No job is ever in the state `waiting-children`. */
 export type JobState =
