@@ -58,10 +58,10 @@ async function startSide(name: "truba" | "bullmq") {
   return { server, child, runs: [] as Run[] };
 }
 
-/** Round 0 warms up. */
+/** The rounds up to 0 warm up. The rate of a new Truba server rises for three of them. */
 async function compare(name: string, workload: Workload): Promise<Cell> {
   const sides = await Promise.all(servers.map(startSide));
-  for (let round = 0; round <= rounds; round++)
+  for (let round = flags.quick ? 0 : -2; round <= rounds; round++)
     for (const { child, runs } of round % 2 === 0 ? sides : sides.toReversed()) {
       child.send(workload);
       const [run] = await once(child, "message");

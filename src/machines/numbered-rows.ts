@@ -38,7 +38,7 @@ export class NumberedRows {
     const { table } = this;
     this.#key.writeDoubleLE(number);
     const address = table.prepare(this.#key, 0, keyBytes, body.length);
-    body.copy(table.slab.buffer(address), table.bodyStart(address));
+    table.slab.buffer(address).set(body, table.bodyStart(address));
     table.put(address);
   }
 

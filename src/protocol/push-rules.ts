@@ -103,6 +103,15 @@ export function hasProfile(push: Profile): boolean {
   return (push.name ?? push.metadata ?? retries ?? done ?? dead) !== undefined;
 }
 
+/** The part of a profile that a delivery has. */
+export const deliveredProfileNames = [
+  "name",
+  "metadata",
+  "maxDeliveries",
+  "backoffMs",
+  "backoffMaxMs",
+] as const;
+
 /** Picks the profile from a request or a schedule. */
 export function profileIn(fields: Profile): Profile {
   const given = profileNames.filter((name) => fields[name] !== undefined);

@@ -14,7 +14,8 @@ interface FieldPlan {
 
 interface VerbPlan {
   readonly name: Buffer;
-  readonly fields: readonly FieldPlan[];
+  readonly positionals: readonly FieldPlan[];
+  readonly options: ReadonlyMap<string, FieldPlan>;
 }
 
 const plans: Readonly<Record<string, VerbPlan>> = Object.fromEntries(
@@ -25,13 +26,12 @@ const requestWord = fixedWord("REQUEST");
 const none = "NONE";
 
 function planOf(verb: string, fields: readonly VerbField[]): VerbPlan {
-  return {
-    name: fixedWord(verb.toUpperCase()),
-    fields: fields.map((field) => ({
-      field,
-      word: field.word === undefined ? undefined : fixedWord(field.word),
-    })),
-  };
+  const positionals: FieldPlan[] = [];
+  const options = new Map<string, FieldPlan>();
+  for (const field of fields)
+    if (field.word === undefined) positionals.push({ field, word: undefined });
+    else options.set(field.name, { field, word: fixedWord(field.word) });
+  return { name: fixedWord(verb.toUpperCase()), positionals, options };
 }
 
 /** Writes one request; `requestId` goes last. */
@@ -41,10 +41,14 @@ export function writeRequest(
   requestId: string | undefined,
 ): void {
   const request: Readonly<Record<string, unknown>> = asked.request;
-  const { name, fields } = must(plans[asked.verb]);
+  const { name, positionals, options } = must(plans[asked.verb]);
   let words = requestId === undefined ? 1 : 3;
-  // A push has few of its many fields, and looking for an absent one is slow.
-  const given = fields.filter(({ field }) => !isOmitted(field, request[field.name]));
+  const given = positionals.filter(({ field }) => !isOmitted(field, request[field.name]));
+  // A push has few of its many options, and looking for an absent one is slow.
+  for (const each in request) {
+    const option = options.get(each);
+    if (option !== undefined && !isOmitted(option.field, request[each])) given.push(option);
+  }
   for (const { field, word } of given) words += wordsOf(field, word, request[field.name]);
   out.begin(words);
   out.fixed(name);

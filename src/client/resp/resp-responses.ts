@@ -4,6 +4,7 @@
  */
 import { type ErrorCode, errorTable, TrubaError } from "../../base/errors.ts";
 import { isBytes } from "../../base/realm.ts";
+import { deliveredProfileNames } from "../../protocol/push-rules.ts";
 import { documentJsonFields, documentListFields } from "../../protocol/verbs/document-fields.ts";
 import { RespError, type RespReply } from "../../protocol/resp/resp-reply.ts";
 import { responseNames } from "../../protocol/verbs/verbs.ts";
@@ -19,7 +20,7 @@ const bytesFields = responseNames("bytes");
 
 /** Frequent field names, cached because decoding them for every reply is expensive. */
 const frequentNames =
-  "task lease priority deliveries pushedAtMs leaseEndsAtMs leaseMs payload tasks duplicate settled lost session epoch kind repeats createdAtMs records recordsCount bytes dueAtMs status copies version value deleted events last missed number type step attempt first data key name metadata maxDeliveries backoffMs backoffMaxMs"
+  "task lease priority deliveries pushedAtMs leaseEndsAtMs leaseMs payload tasks duplicate settled lost session epoch kind repeats createdAtMs records recordsCount bytes dueAtMs status copies version value deleted events last missed number type step attempt first data key name metadata maxDeliveries backoffMs backoffMaxMs alike"
     .split(" ")
     .map((text) => ({ text, bytes: Buffer.from(text) }));
 
@@ -43,16 +44,40 @@ export function documentResponseIn(reply: RespReply): object {
 /** The items that a subscription pushed. Throws TrubaError BADANSWER. */
 export function itemsIn(reply: RespReply | undefined): object[] {
   if (!Array.isArray(reply)) throw badAnswer("an array", reply);
-  return reply.map((item) => (Array.isArray(item) ? compactTaskIn(item) : responseIn(item)));
+  let previous: Record<string, unknown> = {};
+  return reply.map((item) =>
+    Array.isArray(item) ? (previous = compactTaskIn(item, previous)) : responseIn(item),
+  );
 }
 
 /** See COMPACT of QUEUE.SUBSCRIBE. */
-function compactTaskIn(fields: readonly RespReply[]): object {
+function compactTaskIn(
+  fields: readonly RespReply[],
+  previous: Readonly<Record<string, unknown>>,
+): Record<string, unknown> {
   const [task, lease, priority, deliveries, pushedAtMs, leaseEndsAtMs, payload, leaseMs, more] =
     fields;
   if (!isBytes(payload)) throw badAnswer("a payload", payload);
-  const plain = { task, lease, priority, deliveries, pushedAtMs, leaseEndsAtMs, payload, leaseMs };
-  return more === undefined ? plain : Object.assign(plain, responseIn(more));
+  const delivered: Record<string, unknown> = {
+    task,
+    lease,
+    priority,
+    deliveries,
+    pushedAtMs,
+    leaseEndsAtMs,
+    payload,
+    leaseMs,
+  };
+  if (more === undefined) return delivered;
+  if (!(more instanceof Map)) throw badAnswer("a map", more);
+  for (const [key, value] of more) {
+    const field = nameOf(key);
+    if (field !== "alike") delivered[field] = valueOf(value, false);
+    else
+      for (const name of deliveredProfileNames)
+        if (name in previous) delivered[name] = previous[name];
+  }
+  return delivered;
 }
 
 /** Decodes a bulk string or a simple string. */

@@ -4,6 +4,7 @@
 import { assert } from "../../base/assert.ts";
 import { asBuffer } from "../../base/bytes.ts";
 import { isBytes } from "../../base/realm.ts";
+import { deliveredProfileNames } from "../../protocol/push-rules.ts";
 import { documentJsonFields, documentListFields } from "../../protocol/verbs/document-fields.ts";
 import type { DeliveredTask } from "../../protocol/verbs/requests.ts";
 import type { RespWriter } from "../../protocol/resp/resp-writer.ts";
@@ -59,12 +60,15 @@ const compactFields = new Set([
   "payload",
   "leaseMs",
 ]);
+const compactAndProfileFields = new Set([...compactFields, ...deliveredProfileNames]);
 
 /** Writes each task as an array, without field names; see COMPACT of QUEUE.SUBSCRIBE. */
 export function writeCompactTasks(tasks: readonly DeliveredTask[], reply: RespWriter): void {
   reply.array(tasks.length);
+  let previous: DeliveredTask | undefined;
   for (const task of tasks) {
-    const more = otherFields(task);
+    const more = otherFields(task, previous);
+    previous = task;
     reply.array(compactFields.size + (more === undefined ? 0 : 1));
     reply.integer(task.task);
     reply.integer(task.lease);
@@ -78,11 +82,18 @@ export function writeCompactTasks(tasks: readonly DeliveredTask[], reply: RespWr
   }
 }
 
-function otherFields(task: Readonly<Record<string, unknown>>): Record<string, unknown> | undefined {
+function otherFields(
+  task: Readonly<Record<string, unknown>>,
+  previous: DeliveredTask | undefined,
+): Record<string, unknown> | undefined {
   const names = Object.keys(task);
   if (names.length <= compactFields.size) return undefined;
-  const others: Record<string, unknown> = {};
-  for (const name of names) if (!compactFields.has(name)) others[name] = task[name];
+  const isAlike =
+    task["name"] !== undefined &&
+    deliveredProfileNames.every((name) => task[name] === previous?.[name]);
+  const omitted = isAlike ? compactAndProfileFields : compactFields;
+  const others: Record<string, unknown> = isAlike ? { alike: true } : {};
+  for (const name of names) if (!omitted.has(name)) others[name] = task[name];
   return others;
 }
 

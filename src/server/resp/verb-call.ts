@@ -38,12 +38,14 @@ export class VerbParser {
   readonly #name: string;
   readonly #positionals: readonly Plan[];
   readonly #options: readonly Plan[];
+  readonly #optionsByLength: Plan[][] = [];
 
   /** `name`: the command's name, for error messages. */
   constructor(name: string, fields: readonly VerbField[]) {
     this.#name = name;
     this.#positionals = fields.filter(({ word }) => word === undefined).map(planOf);
     this.#options = fields.filter(({ word }) => word !== undefined).map(planOf);
+    for (const plan of this.#options) (this.#optionsByLength[plan.label.length] ??= []).push(plan);
   }
 
   /** Parses from argument 1. Payloads share the call's buffer. Throws TrubaError ERR, BADVALUE. */
@@ -99,12 +101,8 @@ export class VerbParser {
   }
 
   #optionAt(call: Call, at: number): Plan | undefined {
-    const options = this.#options;
-    const length = call.end(at) - call.start(at);
-    for (let i = 0; i < options.length; i++) {
-      const plan = options[i] as Plan;
-      if (plan.label.length === length && isWord(call, at, plan.label)) return plan;
-    }
+    for (const plan of this.#optionsByLength[call.end(at) - call.start(at)] ?? [])
+      if (isWord(call, at, plan.label)) return plan;
     return undefined;
   }
 

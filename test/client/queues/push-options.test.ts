@@ -4,6 +4,7 @@ import { randomUUID } from "node:crypto";
 import { suite, test } from "node:test";
 import { withLimits } from "../../../simulator/cluster/small-limits.ts";
 import { must } from "../../../src/base/assert.ts";
+import { present } from "../../../src/base/present.ts";
 import { PushEachError, RetryLater, connect, json, queue, workflow } from "../../../src/index.ts";
 import { eventually, pluck } from "../../support/checks.ts";
 import { LossyProxy } from "../lossy-proxy.ts";
@@ -50,6 +51,22 @@ for (const way of ways)
         break;
       }
       assert.equal((await jobs.push(3, { dedup: key.replace("last", "lost") })).duplicate, false);
+    });
+
+    test("tasks that are delivered together keep their own names and options", async () => {
+      const jobs = await here.queue(definition);
+      const mail = { name: "mail", metadata: "a", maxDeliveries: 3 };
+      const changes = [{}, { key: "k" }, {}, { metadata: "b" }, {}, { maxDeliveries: 4 }];
+      const all = [...changes.map((change) => ({ ...mail, ...change })), { name: "mail" }, {}];
+      await jobs.pushEach(all.map((options, value) => ({ value, ...options })));
+      const seen = [];
+      for await (const task of jobs.consume({ prefetch: all.length })) {
+        const { name, metadata, maxDeliveries } = task;
+        await task.ack();
+        if (seen.push(present({ name, metadata, maxDeliveries, key: task.key })) === all.length)
+          break;
+      }
+      assert.deepEqual(seen, all);
     });
 
     test("pushes and schedules carry metadata and keep rules, and refuse wrong ones", async () => {

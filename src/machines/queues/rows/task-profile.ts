@@ -13,7 +13,7 @@
  */
 import { present } from "../../../base/present.ts";
 import { type Profile, backoffOfPush, hasProfile } from "../../../protocol/push-rules.ts";
-import { textAt, textBytes, textEnd, textStart, writeText } from "./short-text.ts";
+import { textBytes, textEnd, textStart, writeText } from "./short-text.ts";
 
 const flagLimit = 1;
 const flagBackoff = 2;
@@ -73,7 +73,7 @@ export function descriptionOf(bytes: Buffer): Fields {
   const nameAt = offsetOf(bytes, flagName);
   if (nameAt < bytes.length) fields.name = bytes.toString("utf8", nameAt);
   const metadata = textIn(bytes, flagMetadata);
-  if (metadata !== undefined) fields.metadata = metadata.toString();
+  if (metadata !== undefined) fields.metadata = metadata;
   return fields;
 }
 
@@ -111,7 +111,7 @@ export function limitIn(profile: Buffer | undefined): number | undefined {
 
 export function maxLossesIn(profile: Buffer | undefined): number | undefined {
   const digits = profile && textIn(profile, flagLosses);
-  return digits && Number(digits.toString());
+  return digits === undefined ? undefined : Number(digits);
 }
 
 /** The task's own `keepDone` or `keepDead`, if it has one. */
@@ -155,8 +155,10 @@ function limitAt(profile: Buffer, at: number): number {
   return limit === noLimit ? Infinity : limit;
 }
 
-function textIn(profile: Buffer, flag: number): Buffer | undefined {
-  return (profile.readUInt8(0) & flag) === 0 ? undefined : textAt(profile, offsetOf(profile, flag));
+function textIn(profile: Buffer, flag: number): string | undefined {
+  if ((profile.readUInt8(0) & flag) === 0) return undefined;
+  const at = offsetOf(profile, flag);
+  return profile.toString("utf8", textStart(profile, at), textEnd(profile, at));
 }
 
 /** Returns the offset of the text with this flag. */

@@ -230,7 +230,7 @@ export const subscriptionCommands: readonly Command[] = [
         name: "compact",
         type: "flag",
         word: "COMPACT",
-        help: "push each task as an array: task, lease, priority, deliveries, pushedAtMs, leaseEndsAtMs, payload, leaseMs, and a map of further fields if it has any",
+        help: "push each task as an array: task, lease, priority, deliveries, pushedAtMs, leaseEndsAtMs, payload, leaseMs, and a map of further fields if it has any. There, alike stands for the name, metadata, maxDeliveries and back-off of the previous task in the push",
       },
       isolatesField,
       { name: "detached", type: "flag", word: "DETACHED", help: detachedHelp },
