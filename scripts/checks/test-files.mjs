@@ -58,7 +58,7 @@ export const postgresFiles = filesOf(`
 
 /** The quick tier's process suites: one or two cheap ones for each surface and engine. */
 export const quickProcessSuites = filesOf(`
-  processes/backup/recover-advice processes/cli/shell-retries
+  processes/backup/recover-advice processes/bullmq/guide processes/cli/shell-retries
   processes/cluster/placement processes/console/console-queues processes/directory/crash
   processes/documents/documents-partition processes/library/readme
   processes/postgres/postgres-inbox-status processes/server/clients processes/server/http

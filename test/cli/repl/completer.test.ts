@@ -48,10 +48,13 @@ suite("completion", () => {
     ["queue push emails ", ": "],
     [
       "queue push emails hello ",
-      ": PRIORITY DELAY EXPIRE DEDUP AT GROUP TRACEPARENT NAME MAXDELIVERIES BACKOFF BACKOFFMAX KEY IFEXISTS",
+      ": PRIORITY DELAY EXPIRE DEDUP AT GROUP TRACEPARENT NAME MAXDELIVERIES BACKOFF BACKOFFMAX METADATA KEEPDONE KEEPDONEFOR KEEPDONECOUNT KEEPDEAD KEEPDEADFOR KEEPDEADCOUNT KEY IFEXISTS DEDUPFOR DEDUPUNTILEND DEDUPEXTEND DEDUPREPLACE",
     ],
-    ["queue push emails hello d", "d: DELAY DEDUP"],
-    ["queue push emails hello DELAY 5 d", "d: DEDUP"],
+    ["queue push emails hello d", "d: DELAY DEDUP DEDUPFOR DEDUPUNTILEND DEDUPEXTEND DEDUPREPLACE"],
+    [
+      "queue push emails hello DELAY 5 d",
+      "d: DEDUP DEDUPFOR DEDUPUNTILEND DEDUPEXTEND DEDUPREPLACE",
+    ],
     ["queue push emails hello DELAY ", ": "],
     ["queue create emails TYPE ", ": fifo priority range"],
     ["queue create emails DEADLETTER em", "em: emails"],

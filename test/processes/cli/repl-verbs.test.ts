@@ -42,7 +42,7 @@ suite("truba repl: queues and sessions", { skip: notBuilt || noTerminal }, () =>
     await terminal.showsBehind("queue pop default WAIT 60\n");
     terminal.type("\u0003");
     await terminal.answers("Error: interrupted");
-    const again = await terminal.ask("queue pop default WAIT 5", /one$/);
+    const again = await terminal.ask("queue pop default WAIT 5", /one +1$/);
     assert.match(again, / 2 +\d{4}-/, "its second delivery");
   });
 
