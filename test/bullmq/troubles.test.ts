@@ -107,6 +107,18 @@ suite("truba/bullmq in trouble", { timeout: 60_000 }, () => {
     assert.deepEqual(ids, ["second"]);
   });
 
+  test("a long addBulk is not repeated if its queue is deleted between two parts", async () => {
+    const queue = new front.Queue("halfway");
+    await queue.waitUntilReady();
+    const jobs = Array.from({ length: 5_000 }, () => ({ name: "a", data: 1 }));
+    const tasks = db.queue(queue.name);
+    await Promise.all([
+      assert.rejects(queue.addBulk(jobs), { code: "NOQUEUE" }),
+      tasks.pop({ wait: "1m" }).then(() => tasks.delete()),
+    ]);
+    assert.equal(await queue.count(), 0);
+  });
+
   test("a worker ends if the database did not open", async () => {
     const failed = withTruba(Promise.reject(new TrubaError("NOCONNECTION", "refused")));
     const worker = new failed.Worker("q", idle, { autorun: false });
