@@ -819,6 +819,68 @@ export const limits = {
   /** The interval between its lines of progress, if standard error is not a terminal. */
   recoverProgressEveryMs: 2_000,
 
+  // The archive
+  /** Default time between two uploads of the log. */
+  archiveEveryMs: 1_000,
+  /** Default time for which any moment can be restored. */
+  archiveKeepMs: 604_800_000,
+  /** Default time between two backups of a cluster. */
+  archiveBackupEveryMs: 3_600_000,
+  /** A new base is due once the entries since the last one exceed both its size and this. */
+  archiveBaseMinBytes: 268_435_456,
+  /** A new base is also due after this many pieces. */
+  archiveBasePiecesCount: 20_000,
+  /** With `restore`, an idle node writes to its archive this often. */
+  archiveAliveEveryMs: 10_000,
+  /** An empty start takes the archive once such a node has been silent for this long. */
+  archiveSilenceMs: 30_000,
+  /** How long a directory with data waits for the store before it starts without it. */
+  archiveStartMaxMs: 2_000,
+  /** How long `close` waits for the store. */
+  archiveCloseMaxMs: 5_000,
+  /** How long a directory that runs without `archive` keeps the entries for it. */
+  archiveOffMaxMs: 86_400_000,
+  /** The most segments that wait for the archive. Each is an open file, and a start reads it. */
+  archiveHeldSegmentsMaxCount: 1_000,
+  /** They are also given up once the disk has space for fewer than this many new ones. */
+  archiveSpareSegmentsCount: 3,
+  /** The lag beyond the usual one at which the status warns. */
+  archiveLagMarginMs: 60_000,
+
+  // The archive (internal)
+  /** A piece, or a part of a base, ends with the batch or record that reaches this size. */
+  archivePieceBytes: 8_388_608,
+  /** Maximum size of an object, also after decompression. */
+  archiveObjectMaxBytes: 67_108_864,
+  /** The first pause after a failed request. It doubles with each failure. */
+  archiveRetryFirstMs: 100,
+  /** The longest such pause. */
+  archiveRetryMaxMs: 3_000,
+  /** How often a start, a base or a restore tries one request. */
+  archiveAttemptsMaxCount: 7,
+  /** How often a stop does. */
+  archiveCloseAttemptsCount: 3,
+  /** This many failures in a row are logged. */
+  archiveWarnAttemptsCount: 3,
+  /** The first pause after a failed base. It doubles with each failure. */
+  archiveBaseRetryFirstMs: 5_000,
+  /** The longest such pause. */
+  archiveBaseRetryMaxMs: 900_000,
+  /** A short or damaged disk does not wait for a piece that takes longer than this. */
+  archiveSlowMs: 2_000,
+  /** Before a piece, a writer checks that its base exists, at most this often. */
+  archiveCheckEveryMs: 60_000,
+  /** How often an empty start checks on the last writer. */
+  archiveWatchEveryMs: 1_000,
+  /** How many damaged pieces at the end of an archive a writer steps over. */
+  archiveDamagedEndMaxCount: 16,
+  /** How many of its earlier starts a directory recognizes in pieces. */
+  archiveWritersCount: 16,
+  /** A directory stores its place after this many pieces, so that a start lists one page. */
+  archiveStatePiecesCount: 500,
+  /** How many objects are deleted at once. */
+  archiveDeletesCount: 4,
+
   // Cluster
   /** Maximum partitions per cluster. Only a restore can change a cluster's partition count. */
   partitionsMaxCount: 1_024,

@@ -86,6 +86,8 @@ export interface DocumentsParts {
   readonly journalDamage?: string | undefined;
   /** Asks for a turn of the node. */
   readonly wake: () => void;
+  /** Called before and after a document gets contents that the journal does not have. */
+  readonly onUnlogged?: () => Promise<void>;
 }
 
 export class Documents implements DocumentService, DocumentExchange {
@@ -538,12 +540,15 @@ export class Documents implements DocumentService, DocumentExchange {
     const document = this.#obtain(name);
     const isFree = (): boolean => !document.exists && (!document.isLoaded || document.unused);
     if (!isFree() || document.damage !== undefined) return false;
+    await this.#parts.onUnlogged?.();
+    if (!isFree()) return false;
     await document.install(base);
     if (!isFree()) return false;
     const { store, damage } = openStore(this.#storeParts(name));
     const reopened = this.#register(name, store);
     if (damage !== undefined) throw reopened.readFailed(damage);
     this.#announce(name);
+    await this.#parts.onUnlogged?.();
     return true;
   }
 

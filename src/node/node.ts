@@ -34,6 +34,7 @@ import { clusterKeyOrder } from "../state/key-order.ts";
 import { ValueFiles } from "../values/files/value-files.ts";
 import { ValueStore } from "../values/value-store.ts";
 import type { DiskSpace, Wal } from "../wal/wal.ts";
+import { Archive } from "./archive/archive.ts";
 import { Backups } from "./backup/online-backup.ts";
 import { CheckpointRounds } from "./replicas/checkpoint-rounds.ts";
 import { type Condition, NodeCondition } from "./condition.ts";
@@ -102,6 +103,8 @@ export class Node {
   readonly inbox: DatabaseInbox | undefined;
   readonly replicaChanges: ReplicaChanges;
   readonly backups: Backups;
+  /** `undefined` unless the node has the option, or its directory has had it. */
+  readonly archive: Archive | undefined;
   readonly memory: MemoryLimit;
   readonly logWatch: LogWatch;
   readonly workWatch: WorkWatch;
@@ -193,6 +196,7 @@ export class Node {
     this.routing = this.#makeRouting(clock, options);
     this.requests = this.#makeRequests(clock, idRoom);
     this.replicaChanges = this.#makeReplicaChanges();
+    this.archive = directory.archive && new Archive(environment, this, directory.archive);
     this.#shutdown = this.#makeShutdown();
   }
 
@@ -205,7 +209,12 @@ export class Node {
     const damage = new Map<number, string>();
     for (;;) {
       try {
-        return await Node.#open(environment, options, damage);
+        const node = await Node.#open(environment, options, damage);
+        await node.archive?.start().catch(async (error: unknown) => {
+          await node.stop();
+          throw error;
+        });
+        return node;
       } catch (error) {
         if (!(error instanceof ReplicaDamage)) {
           options.log?.database.close();
@@ -501,6 +510,7 @@ export class Node {
       peers: this.peers,
       valueFiles: this.values.files,
       backups: this.backups,
+      archive: this.archive,
       documents: () => this.#documents,
       storeLevel: () => this.storeLevel(),
       onFailed: (error) => {
@@ -612,6 +622,7 @@ export class Node {
       path: this.#directory.path,
     };
     const started = clock.monotonicMs();
+    await this.archive?.check(this.#directory.isNew);
     await this.#replicas.load();
     for (const partition of this.partitions) await replay(recovery, partition);
     this.#directory.disk.logDamage();
@@ -619,7 +630,10 @@ export class Node {
     this.#logs.start();
     if (this.engine.isAlone) await leadAlone(recovery);
     const wake = (): void => this.#turns.wake();
-    this.#documents = await openDocuments(this.#environment, this.#directory, wake);
+    this.#documents = await openDocuments(this.#environment, this.#directory, {
+      wake,
+      onUnlogged: async () => this.archive?.noteUnlogged("a document was copied from a peer"),
+    });
     const { membership, expected } = this.identity;
     this.#condition.setExpectedNodes(membership ? membership.roster.expected : expected);
     this.#refuseDocuments();
@@ -646,6 +660,7 @@ export class Node {
       secondPassed: () => {
         node.memory.tick();
         node.storeLevel();
+        node.archive?.tick();
         node.logWatch.tick();
         node.workWatch.tick();
         node.#messages.tick();
@@ -659,6 +674,7 @@ export class Node {
         for (const listener of node.#turnEnded) listener();
         node.memory.turnEnded();
         node.#workingSpace.turnEnded();
+        node.archive?.turnEnded();
         node.requests.capacity.serve();
         node.#messages.send();
         node.routing.flush();

@@ -13,6 +13,7 @@ import type { Cluster } from "../cluster/cluster.ts";
 import type { Documents } from "../documents/documents.ts";
 import type { RaftLogs } from "../log/raft/raft-logs.ts";
 import type { ValueFiles } from "../values/files/value-files.ts";
+import type { Archive } from "./archive/archive.ts";
 import type { Backups } from "./backup/online-backup.ts";
 import type { CheckpointRounds } from "./replicas/checkpoint-rounds.ts";
 import type { NodeCondition } from "./condition.ts";
@@ -39,6 +40,7 @@ interface ShutdownParts {
   readonly peers: Cluster;
   readonly valueFiles: ValueFiles;
   readonly backups: Backups;
+  readonly archive: Archive | undefined;
   /** Returns `undefined` early in the start, when the node can already fail. */
   readonly documents: () => Documents | undefined;
   readonly storeLevel: () => void;
@@ -98,9 +100,10 @@ export class Shutdown {
 
   async stop(): Promise<void> {
     const { clock, lifecycle, directory, engine, logs, replicas } = this.#parts;
-    const { turns, rounds, routing, peers, valueFiles, backups, documents } = this.#parts;
+    const { turns, rounds, routing, peers, valueFiles, backups, archive, documents } = this.#parts;
     const endMs = clock.monotonicMs() + limits.damageStopMaxMs;
     while (this.#isReplacingDamage && clock.monotonicMs() < endMs) await delay(clock, 10);
+    if (archive !== undefined) await archive.stopBases();
     this.#parts.storeLevel();
     peers.stop();
     routing.stop();
@@ -128,6 +131,7 @@ export class Shutdown {
       await replicas.settled();
       await directory.disk.close();
     } finally {
+      await archive?.close();
       directory.lock.release();
     }
   }

@@ -12,7 +12,7 @@ export function encodeCheckedJson(json: string): Buffer {
 export function decodeCheckedJson(
   bytes: Buffer,
   path: string,
-  noun: "manifest" | "catalog",
+  noun: "manifest" | "catalog" | "state",
 ): Readonly<Record<string, unknown>> {
   const end = bytes.indexOf(0x0a);
   const line = bytes.subarray(0, Math.max(end, 0));

@@ -53,6 +53,7 @@ export class BatchBuffer {
   #count = 0;
   #wholeBodies = 0;
   #frees = false;
+  #hasEntries = false;
 
   constructor(capacityBytes: number) {
     this.#bytes = Buffer.alloc(capacityBytes);
@@ -74,6 +75,10 @@ export class BatchBuffer {
     return this.#frees;
   }
 
+  get hasEntries(): boolean {
+    return this.#hasEntries;
+  }
+
   get capacityBytes(): number {
     return this.#bytes.length;
   }
@@ -83,6 +88,7 @@ export class BatchBuffer {
     this.#count = 0;
     this.#wholeBodies = 0;
     this.#frees = false;
+    this.#hasEntries = false;
   }
 
   /** Copies a record into the batch. `group` is undefined for the WAL's internal records. */
@@ -116,6 +122,7 @@ export class BatchBuffer {
     this.#count += 1;
     if (hasWholeBody(kind)) this.#wholeBodies += 1;
     if (kind === kinds.trim || kind === kinds.reset || kind === kinds.removed) this.#frees = true;
+    if (kind === kinds.entry) this.#hasEntries = true;
     this.#length = end;
   }
 

@@ -32,7 +32,7 @@ export interface ScannedRecord extends RecordHeader {
 
 /** The segment that is being read. */
 export interface SegmentSource extends Place {
-  readonly window: FileWindow;
+  readonly window: Pick<FileWindow, "view">;
   readonly length: number;
 }
 

@@ -19,6 +19,7 @@ import { EntryReader, type WalEntry } from "./entry-reader.ts";
 import { encodeVote, kinds, saltOf, sealPadBytes, segmentHeaderBytes } from "./format.ts";
 import type { WalRecordKind } from "./format.ts";
 import { GroupLog, type StoredHardState, type WalGroup } from "./group.ts";
+import type { LogCursor } from "./log-cursor.ts";
 import { type RecoveredLog, repairLog, readLog } from "./recovery.ts";
 import { SalvagedLog } from "./salvaged-log.ts";
 import { type Segment, pathOf, segmentFile, sizeOf } from "./segment.ts";
@@ -61,6 +62,10 @@ export class Wal {
   #keeper: ((segment: Pick<Segment, "id" | "path" | "length">) => void) | undefined;
   /** See `RecoveredLog.stale`. They are released first. */
   readonly #stale: number[];
+  #durableEnd: LogCursor = { segment: 0, offset: 0 };
+  #entriesEnd = this.#durableEnd;
+  #heldFrom = Infinity;
+  #heldSegments = 0;
 
   private constructor(options: WalOptions, log: RecoveredLog) {
     this.#options = options;
@@ -131,6 +136,8 @@ export class Wal {
       { directory, segments: wal.liveSegments, batch: log.sequence, ending: log.ending },
       "the write-ahead log is open",
     );
+    wal.#durableEnd = { segment: wal.#writer.segment, offset: wal.#writer.position };
+    wal.#entriesEnd = wal.#durableEnd;
     wal.#pool.start();
     return wal;
   }
@@ -351,6 +358,32 @@ export class Wal {
     this.#pool.recycle(segment);
   }
 
+  /** Keeps this segment and all later ones, even if no group needs them. Infinity ends the hold. */
+  holdFrom(segment: number): void {
+    if (segment === this.#heldFrom) return;
+    this.#heldFrom = segment;
+    if (this.#failed === undefined) this.#release();
+  }
+
+  /** The number of segments that only the hold keeps. */
+  get heldSegments(): number {
+    return this.#heldSegments;
+  }
+
+  get oldestSegment(): number {
+    return this.#segments.oldest;
+  }
+
+  /** The end of the last durable batch. */
+  get durableEnd(): LogCursor {
+    return this.#durableEnd;
+  }
+
+  /** No durable entry lies beyond it. It is the same object until another entry is durable. */
+  get entriesEnd(): LogCursor {
+    return this.#entriesEnd;
+  }
+
   /** The id of the segment that is being written. Ids are consecutive. */
   get activeSegment(): number {
     return this.#writer.segment;
@@ -366,8 +399,9 @@ export class Wal {
     return this.#options.segmentBytes;
   }
 
+  /** Without the {@link heldSegments}, which no checkpoint can free. */
   get liveSegments(): number {
-    return this.#segments.count;
+    return this.#segments.count - this.#heldSegments;
   }
 
   /** Free disk space that new data may use, at the last check. */
@@ -553,6 +587,8 @@ export class Wal {
 
   #durable(batch: BatchBuffer, place: BatchPlace): void {
     batch.applyTo(place);
+    this.#durableEnd = { segment: place.segment, offset: this.#writer.position };
+    if (batch.hasEntries) this.#entriesEnd = this.#durableEnd;
     if (batch.frees) this.#release();
     if (batch !== this.#sealBatch) this.#staged.giveBack(batch);
   }
@@ -570,7 +606,8 @@ export class Wal {
     }
     let needed = this.#writer.segment;
     for (const group of this.#groups.values()) needed = Math.min(needed, group.oldestSegment);
-    for (const segment of this.#segments.release(needed)) {
+    this.#heldSegments = Math.max(0, needed - this.#heldFrom);
+    for (const segment of this.#segments.release(needed - this.#heldSegments)) {
       this.#keeper(segment);
       for (const { entries } of this.#groups.values()) entries.forget(segment.id);
     }

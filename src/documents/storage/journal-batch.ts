@@ -155,6 +155,11 @@ export class JournalBatch {
   }
 }
 
+/** The wall-clock time at which a batch was sealed. */
+export function sealedAtMs(body: Buffer): number {
+  return readU64(body, 8);
+}
+
 /** `where` names the batch in errors. Throws TrubaError DATAVERSION or DATADAMAGED. */
 export function decodeBatch(body: Buffer, where: string): JournalRecord[] {
   return new BatchReader(body, where).records();
@@ -181,7 +186,7 @@ class BatchReader {
       );
     }
     const count = this.#body.readUInt32LE(4);
-    this.#arrivedMs = readU64(this.#body, 8);
+    this.#arrivedMs = sealedAtMs(this.#body);
     const records: JournalRecord[] = [];
     for (let n = 0; n < count; n++) records.push(this.#record());
     if (this.#at !== this.#body.length) throw this.#damaged();

@@ -31,7 +31,7 @@ import { ValueStore } from "../../values/value-store.ts";
 import type { Wal } from "../../wal/wal.ts";
 import { partitionDirectory } from "../replicas/partition-directory.ts";
 import type { StoredIdentity } from "../identity/identity.ts";
-import { mustHoldLog } from "../start/node-start.ts";
+import { mustHoldLog } from "../start/lost-log.ts";
 import { ReplicationFactor } from "../identity/replication-factor.ts";
 import { type BackupPart, encodeBackup } from "./backup-format.ts";
 import { type ClusterSettings, clusterOf } from "./cluster-settings.ts";

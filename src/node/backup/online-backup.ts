@@ -5,8 +5,9 @@
  * (cut-collector.ts). The files stay pinned until they are sent. On PostgreSQL, the backup also
  * contains the committed pushes that are still in the inbox (inbox-cut.ts).
  */
-import { afterSilence } from "../../base/time/clock.ts";
+import { afterSilence, delay } from "../../base/time/clock.ts";
 import { paced } from "../../base/time/paced.ts";
+import { pause } from "../../base/time/pause.ts";
 import type { Environment } from "../../base/environment.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
@@ -32,6 +33,9 @@ interface BackupSource extends CutCollectorNode, InboxSource {
   readonly routing: { readonly counters: { readonly writes: number } };
 }
 
+/** How often a backup checks whether another has ended. */
+const waitCheckMs = 50;
+
 export class Backups {
   /** The wall-clock time at which this process last sent a whole backup, or 0 if it never has. */
   completedAtMs = 0;
@@ -40,6 +44,9 @@ export class Backups {
   readonly #directory: string;
   readonly #cutter: CutCollector;
   #running: BackupStream | undefined;
+  /** Whether the running backup is a base of the archive. */
+  #isBase = false;
+  #waitingCount = 0;
 
   constructor(environment: Environment, node: BackupSource, directory: string) {
     this.#environment = environment;
@@ -50,10 +57,13 @@ export class Backups {
 
   /**
    * The backup starts when the stream is first read. Throws TrubaError OVERLOADED if another backup
-   * is running. Also throws STOPPED, DOCUMENTDAMAGED, or any error of a linearizable read. If
+   * is running, but waits for a base of the archive. Also throws STOPPED, DOCUMENTDAMAGED, or any error of a linearizable read. If
    * values are damaged, it throws DATADAMAGED after the last chunk (whole-backup.ts).
    */
   async *stream(): BackupStream {
+    this.#waitingCount++;
+    while (this.#isBase) await delay(this.#environment.clock, waitCheckMs);
+    this.#waitingCount--;
     this.#cutter.mustRun();
     if (this.#running !== undefined)
       throw new TrubaError("OVERLOADED", "another backup of this node is running");
@@ -80,6 +90,20 @@ export class Backups {
     }
     this.completedAtMs = clock.wallMs();
     logger.info({}, "backup completed");
+  }
+
+  /** Like {@link stream}, for the archive. It waits for other backups, and may be read slowly. */
+  async *streamBase(signal: AbortSignal): BackupStream {
+    while (this.#running !== undefined || this.#waitingCount > 0)
+      await pause(this.#environment.clock, waitCheckMs, signal);
+    this.#cutter.mustRun();
+    this.#running = this.#chunks();
+    this.#isBase = true;
+    for await (const chunk of this.#running) {
+      yield chunk;
+      signal.throwIfAborted();
+      this.#cutter.mustRun();
+    }
   }
 
   /** Cancels any running backup. Resolves once all of its files are released. */
@@ -116,12 +140,14 @@ export class Backups {
     } catch (error) {
       const failure = withFailure(failureOf(error), node.failure);
       // An HTTP response that has begun cannot carry the cause.
-      this.#environment.logger.error({ error: failure.message }, "backup failed");
+      if (!this.#isBase)
+        this.#environment.logger.error({ error: failure.message }, "backup failed");
       throw failure;
     } finally {
       for (const cut of cuts) cut.release();
       inbox.release();
       this.#running = undefined;
+      this.#isBase = false;
     }
   }
 

@@ -6,7 +6,7 @@ import { salvageDocument } from "../../documents/document-salvage.ts";
 import type { Documents } from "../../documents/documents.ts";
 import { Journal } from "../../documents/storage/journal.ts";
 import type { Wal } from "../../wal/wal.ts";
-import { mustHoldLog } from "../start/node-start.ts";
+import { mustHoldLog } from "../start/lost-log.ts";
 import { type StoppedDirectory, openDocuments, stopDocuments } from "./folder-backup.ts";
 import { openOfflineWal } from "./offline-wal.ts";
 

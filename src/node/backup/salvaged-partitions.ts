@@ -23,7 +23,7 @@ import { readLog } from "../../wal/recovery.ts";
 import { SalvagedLog, type SalvagedReplica } from "../../wal/salvaged-log.ts";
 import { pathOf, segmentFile } from "../../wal/segment.ts";
 import { isDamage } from "../replicas/disk-replicas.ts";
-import { mustHoldLog } from "../start/node-start.ts";
+import { mustHoldLog } from "../start/lost-log.ts";
 import { partitionDirectory, retiredDirectory } from "../replicas/partition-directory.ts";
 import { movedMarkName } from "../replicas/retired-files.ts";
 import type { StoppedDirectory } from "./folder-backup.ts";

@@ -17,7 +17,7 @@ export async function saveBackup(
   reader: BackupReader,
 ): Promise<BackupSummary> {
   const suffix = (): string => (reader.lacksValues ? ".incomplete" : "");
-  const saved = await writeWholeFile(path, checked(chunks, reader), suffix);
+  const saved = await writeWholeFile(path, checkedBackup(chunks, reader), suffix);
   const summary = reader.end();
   if (!reader.lacksValues) return summary;
   if (saved === undefined) throw incompleteStream(summary.damagedValues);
@@ -30,7 +30,7 @@ export async function* wholeBackup(
   chunks: AsyncIterable<Buffer>,
   reader: BackupReader,
 ): AsyncGenerator<Buffer, void, void> {
-  yield* checked(chunks, reader);
+  yield* checkedBackup(chunks, reader);
   if (reader.lacksValues) throw incompleteStream(reader.end().damagedValues);
 }
 
@@ -40,7 +40,7 @@ export function incompleteStream(damagedValues: number): TrubaError {
 }
 
 /** Yields the chunks while `reader` validates them. Throws if the backup is truncated. */
-async function* checked(
+export async function* checkedBackup(
   chunks: AsyncIterable<Buffer>,
   reader: BackupReader,
 ): AsyncGenerator<Buffer, void, void> {

@@ -169,7 +169,10 @@ export function randomName(random: Random): string {
 function warnOfUnrelatedFiles({ files, logger }: Environment, directory: string): void {
   const others = files
     .listSync(directory)
-    .filter((name) => !/^(\.|lost\+found$|node\.json\.)/.test(name) && !isOwnershipFile(name));
+    .filter(
+      (name) =>
+        !/^(\.|lost\+found$|node\.json\.|archive\.state)/.test(name) && !isOwnershipFile(name),
+    );
   if (others.length === 0) return;
   logger.warn(
     { directory, count: others.length, others: others.slice(0, 5) },

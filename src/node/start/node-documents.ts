@@ -1,14 +1,14 @@
 /** Opens a node's documents, which share the node's turns, write restrictions and lifecycle. */
 import type { Environment } from "../../base/environment.ts";
 import { sourceOf } from "../../cluster/roster/roster.ts";
-import { Documents } from "../../documents/documents.ts";
+import { Documents, type DocumentsParts } from "../../documents/documents.ts";
 import type { OpenedDirectory } from "./node-start.ts";
 
 /** Throws TrubaError DATADAMAGED or DATAVERSION if the document journal cannot be read. */
 export function openDocuments(
   { files, clock, random, logger }: Environment,
   { path, wal, identity, entryMaxBytes, historyDays, database }: OpenedDirectory,
-  wake: () => void,
+  callbacks: Pick<DocumentsParts, "wake" | "onUnlogged">,
 ): Promise<Documents> {
   return Documents.open({
     files,
@@ -20,7 +20,7 @@ export function openDocuments(
     source: sourceOf(identity),
     nodeId: identity.nodeId,
     entryMaxBytes,
-    wake,
+    ...callbacks,
     historyDays,
     log: database === undefined ? "directory" : "database",
   });

@@ -10,9 +10,10 @@ import type { ClusterOptions } from "../../cluster/cluster-parts.ts";
 import { assignmentOf } from "../../cluster/roster/roster.ts";
 import { type KindSettings, checkKinds } from "../../machines/sessions/kinds.ts";
 import { type OpenedCatalog, openCatalog } from "../../values/files/catalog.ts";
-import { listLog } from "../../wal/segment.ts";
 import type { DiskSpace } from "../../wal/wal-options.ts";
 import { Wal } from "../../wal/wal.ts";
+import type { ArchiveOptions } from "../archive/archive-options.ts";
+import { type OpenedArchive, checkArchiveOptions, openArchive } from "../archive/archive-start.ts";
 import { DiskReplicas } from "../replicas/disk-replicas.ts";
 import {
   type BootstrapOptions,
@@ -25,6 +26,7 @@ import {
   readIdentity,
 } from "../identity/identity.ts";
 import { identify } from "./joining.ts";
+import { mustHoldLog } from "./lost-log.ts";
 import type { MemoryOptions } from "../memory-budget.ts";
 import { lockOutOlder } from "./older-versions.ts";
 import { type ReplicaPlan, memberReplica, soleReplica } from "../replicas/replication.ts";
@@ -63,6 +65,8 @@ export interface NodeOptions extends BootstrapOptions {
   readonly cluster?: ClusterOptions | undefined;
   /** Keeps the log in a database and uses the directory as a cache. Excludes `cluster`. */
   readonly log?: DatabaseOptions | undefined;
+  /** The continuous backup. Excludes `log`. */
+  readonly archive?: ArchiveOptions | undefined;
   /** A standalone node raises the feature level of existing data only by `finishUpgrade`. */
   readonly keepsLevel?: boolean;
 }
@@ -116,6 +120,7 @@ export interface OpenedDirectory {
   readonly mayRetire: boolean;
   /** `undefined` unless the log is in a database. */
   readonly database: OpenedDatabase | undefined;
+  readonly archive: OpenedArchive | undefined;
   /** Sets the single listener for disk events. Earlier events are delivered immediately. */
   watch(listener: (event: DiskEvent) => void): void;
   /** Releases the directory without writing anything. */
@@ -184,17 +189,22 @@ async function openWritable(
   const [problem] = checkKinds(options.kinds ?? []);
   if (problem !== undefined)
     throw new TrubaError("BADCONFIG", `invalid session kinds: ${problem.text}`);
+  checkArchiveOptions(options);
   makeDataDirectory(files, path);
   const events = new DiskEvents();
   const lock = await lockWhenFree(environment, options, events);
   const disk = new DiskReplicas(environment, path);
   let wal: Wal | undefined;
+  let archive: OpenedArchive | undefined;
   const abandon = async (): Promise<void> => {
+    await archive?.stopAlive();
+    await archive?.state.settled();
     await wal?.abandon();
     await disk.close();
     lock.release();
   };
   try {
+    archive = await openArchive(environment, options);
     mustNotBeRestoring(files, path);
     // The next steps may wait for a database or for other nodes.
     if (isConfirmed(files, path))
@@ -248,6 +258,7 @@ async function openWritable(
       plans,
       mayRetire: mayRetire || database !== undefined,
       database,
+      archive,
       watch,
       abandon,
     };
@@ -322,13 +333,4 @@ function flusher(wal: Wal, { clock }: Environment, events: DiskEvents): () => Pr
     while (wal.busy && events.failure === undefined) await delay(clock, 1);
     if (events.failure !== undefined) throw events.failure;
   };
-}
-
-/** Every node that has served has a log; a lost log must not be mistaken for a new one. */
-export function mustHoldLog(files: FileSystem, directory: string): void {
-  if (listLog(files, `${directory}/wal`).segments.length > 0) return;
-  throw new TrubaError(
-    "DATADAMAGED",
-    `${directory}/wal has no segments, although ${directory}/node.json exists: the log is lost`,
-  );
 }

@@ -1,0 +1,84 @@
+/** The settings of a node's archive, and what it reports. */
+import { gzip } from "node:zlib";
+import { limits } from "../../base/limits.ts";
+import type { ObjectStore } from "../../base/objects/object-store.ts";
+
+export interface ArchiveOptions {
+  readonly store: ObjectStore;
+  /** The least time between two pieces, unless one is full or awaited. */
+  readonly everyMs?: number | undefined;
+  /** How far back a restore can reach, at least. */
+  readonly keepMs?: number | undefined;
+  /** The time between two backups of a cluster. */
+  readonly backupEveryMs?: number | undefined;
+  /** Whether an empty directory is restored from the archive. */
+  readonly restore?: boolean | undefined;
+  /** Whether a directory that has never written to the archive may take it from its writer. */
+  readonly claim?: boolean | undefined;
+  /** Accepts a store that cannot keep two writers apart. Excludes `restore`. */
+  readonly singleWriter?: boolean | undefined;
+  /** Called before a start waits for another writer, a restore or a first base. */
+  readonly onWaiting?: (() => void) | undefined;
+  /** For tests. A simulated clock needs a `gzip` that does not use the thread pool. */
+  readonly tuning?: Partial<ArchiveTuning> | undefined;
+}
+
+export interface ArchiveTuning {
+  readonly pieceBytes: number;
+  readonly partBytes: number;
+  readonly baseMinBytes: number;
+  readonly basePiecesCount: number;
+  readonly gzip: (bytes: Buffer) => Promise<Buffer>;
+}
+
+export type ArchiveSettings = ReturnType<typeof settingsOf>;
+
+export interface ArchiveReport {
+  readonly url: string;
+  /**
+   * - `continuous`: the node sends its log. `timed`: it uploads the backups of its cluster.
+   * - `standby`: another member does that.
+   * - `refused`: the archive belongs to another writer.
+   * - `off`: the directory has an archive, but was opened without the option.
+   */
+  readonly state: "continuous" | "timed" | "standby" | "refused" | "off";
+  /** The age of the oldest write that a restore would lack. For `timed`, that of the last backup. */
+  readonly lagMs: number;
+  /** A greater lag needs attention. */
+  readonly lagLimitMs: number;
+  /** When the newest base of the current history ended. */
+  readonly baseAtMs: number | undefined;
+  /** The size of the segments that the log keeps only for the archive. */
+  readonly heldBytes: number;
+  /** The values that this base lacks. */
+  readonly damagedValues: number;
+  /** What is wrong at the moment. */
+  readonly problem: string | undefined;
+}
+
+export function settingsOf(options: ArchiveOptions) {
+  return {
+    store: options.store,
+    everyMs: options.everyMs ?? limits.archiveEveryMs,
+    keepMs: options.keepMs ?? limits.archiveKeepMs,
+    backupEveryMs: options.backupEveryMs ?? limits.archiveBackupEveryMs,
+    restore: options.restore === true,
+    claim: options.claim === true,
+    singleWriter: options.singleWriter === true,
+    onWaiting: options.onWaiting,
+    pieceBytes: limits.archivePieceBytes as number,
+    partBytes: limits.archivePieceBytes as number,
+    baseMinBytes: limits.archiveBaseMinBytes as number,
+    basePiecesCount: limits.archiveBasePiecesCount as number,
+    gzip: gzipInThreadPool,
+    ...options.tuning,
+  };
+}
+
+function gzipInThreadPool(bytes: Buffer): Promise<Buffer> {
+  // Each chunk of output waits for a turn of the event loop, so one must hold it all.
+  const options = { level: 1, chunkSize: bytes.length + 16_384 };
+  return new Promise((resolve, reject) => {
+    gzip(bytes, options, (error, result) => (error === null ? resolve(result) : reject(error)));
+  });
+}
