@@ -836,6 +836,14 @@ export const limits = {
   archiveSilenceMs: 30_000,
   /** How long a directory with data waits for the store before it starts without it. */
   archiveStartMaxMs: 2_000,
+  /** A request to S3 fails after this long without progress, and so does `credentials()`. */
+  storeSilenceMaxMs: 30_000,
+  /** The same for an archive in a directory, where one step is the sync of a whole object. */
+  storeDiskSilenceMaxMs: 120_000,
+  /** Keys are renewed this long before they expire. A credentials file is read this often. */
+  storeKeysRenewMs: 60_000,
+  /** Maximum length of the prefix in an `s3://` URL. S3 allows 1,024 bytes for a whole key. */
+  storePrefixMaxBytes: 900,
   /** How long `close` waits for the store. */
   archiveCloseMaxMs: 5_000,
   /** How long a directory that runs without `archive` keeps the entries for it. */
@@ -852,6 +860,14 @@ export const limits = {
   archivePieceBytes: 8_388_608,
   /** Maximum size of an object, also after decompression. */
   archiveObjectMaxBytes: 67_108_864,
+  /** Maximum size of a credentials file. */
+  storeKeysFileMaxBytes: 1_048_576,
+  /** An idle connection to S3 is closed after this time, before a router forgets it. */
+  storeIdleMaxMs: 15_000,
+  /** How many calls use an archive's directory at once. */
+  storeDiskCallsCount: 2,
+  /** An incomplete file in that directory is removed at this age. */
+  storeDraftMaxMs: 3_600_000,
   /** The first pause after a failed request. It doubles with each failure. */
   archiveRetryFirstMs: 100,
   /** The longest such pause. */

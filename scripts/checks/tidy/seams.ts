@@ -43,6 +43,10 @@ const allowed: Readonly<Record<string, readonly Reach[]>> = {
   "src/base/network/accepted-connection.ts": ["network", "files", "process"],
   "src/base/network/node-tls.ts": ["network"],
   "src/base/network/node-tls-network.ts": ["network"],
+  "src/base/objects/http-client.ts": ["network", "process"],
+  "src/base/objects/object-files.ts": ["files", "random"],
+  "src/base/objects/open-store.ts": ["process"],
+  "src/base/objects/s3-keys.ts": ["files"],
   "src/server/": ["time", "timers", "random", "files", "network"],
   "src/server/status/process-facts.ts": ["process"],
   // It uses the library as an application does.

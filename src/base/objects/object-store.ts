@@ -16,6 +16,7 @@ export interface ObjectStore {
   /**
    * Stores a whole object durably. Resolves with `false`, and changes nothing, if the key exists.
    * Some servers ignore that condition: they replace the object, and the result is `true`.
+   * A request can arrive twice, so the existing object may be that of this very call.
    */
   create(key: string, bytes: Buffer, signal?: AbortSignal): Promise<boolean>;
   /** Resolves with `undefined` if there is no such object. */
@@ -30,4 +31,9 @@ export interface ListOptions {
   /** Only greater keys are listed. This one need not exist. */
   readonly after?: string | undefined;
   readonly signal?: AbortSignal | undefined;
+}
+
+/** Whether this can be the NAME of a key. A listing skips other files, such as `.DS_Store`. */
+export function isObjectName(name: string): boolean {
+  return /^[a-z\d-]+$/.test(name);
 }

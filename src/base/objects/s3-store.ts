@@ -1,0 +1,165 @@
+/**
+ * A store in an S3 bucket. Only S3's own answer counts as "stored", "missing" or "empty": at a wrong
+ * endpoint, a web server also answers 200 or 404, and a node would start without its data.
+ */
+import { TrubaError } from "../errors.ts";
+import type { Clock } from "../time/clock.ts";
+import { HttpClient } from "./http-client.ts";
+import { type ListOptions, type ObjectStore, isObjectName } from "./object-store.ts";
+import { type S3Address, uriEncode } from "./s3-address.ts";
+import { type S3Action, type S3Answer, answerError, requestError } from "./s3-errors.ts";
+import type { S3Keys } from "./s3-keys.ts";
+import { errorField, textsOf } from "./s3-xml.ts";
+
+interface S3Request {
+  readonly action: S3Action;
+  /** What follows the bucket in the URL. */
+  readonly target: string;
+  readonly headers?: Readonly<Record<string, string>>;
+  readonly body?: Buffer;
+  readonly signal: AbortSignal | undefined;
+}
+
+const methods = { PutObject: "PUT", GetObject: "GET", DeleteObject: "DELETE", ListBucket: "GET" };
+
+/** The statuses with which servers refuse keys. AWS answers 400 to an expired token. */
+const refusals: ReadonlySet<number> = new Set([400, 401, 403]);
+
+export class S3Store implements ObjectStore {
+  readonly name: string;
+  readonly #address: S3Address;
+  readonly #keys: S3Keys;
+  readonly #clock: Clock;
+  readonly #http: HttpClient;
+  /** The signer adds one for each secret and day. */
+  readonly #signingKeys = new Map<string, ArrayBuffer>();
+  /** What the server does with `If-None-Match`. */
+  #condition: "unknown" | "enforced" | "unsupported" = "unknown";
+
+  constructor(address: S3Address, keys: S3Keys, clock: Clock) {
+    this.name = address.name;
+    this.#address = address;
+    this.#keys = keys;
+    this.#clock = clock;
+    this.#http = new HttpClient(clock);
+  }
+
+  async create(key: string, body: Buffer, signal?: AbortSignal): Promise<boolean> {
+    const put = (isConditional: boolean): Promise<S3Answer> => {
+      const type = { "content-type": "application/octet-stream" };
+      const headers = isConditional ? { ...type, "if-none-match": "*" } : type;
+      return this.#send({ action: "PutObject", target: this.#pathOf(key), headers, body, signal });
+    };
+    let answer = await put(this.#condition !== "unsupported");
+    // A writer relies on a condition that it has seen work, so that one is never dropped.
+    if (answer.status === 501 && this.#condition !== "enforced") {
+      answer = await put(false);
+      if (answer.status === 200 && this.#condition === "unknown") this.#condition = "unsupported";
+    }
+    if (answer.status === 412) {
+      this.#condition = "enforced";
+      return false;
+    }
+    if (answer.status === 200 && answer.headers.etag !== undefined && !isPage(answer)) return true;
+    throw answerError(this.#address, answer);
+  }
+
+  async get(key: string, signal?: AbortSignal): Promise<Buffer | undefined> {
+    const answer = await this.#send({ action: "GetObject", target: this.#pathOf(key), signal });
+    if (answer.status === 200 && !isPage(answer)) return answer.body;
+    if (isMissing(answer)) return undefined;
+    throw answerError(this.#address, answer);
+  }
+
+  async delete(key: string, signal?: AbortSignal): Promise<void> {
+    const answer = await this.#send({ action: "DeleteObject", target: this.#pathOf(key), signal });
+    const isDeleted = [200, 204].includes(answer.status) && answer.body.length === 0;
+    if (!isDeleted && !isMissing(answer)) throw answerError(this.#address, answer);
+  }
+
+  async *list(folder: string, { after = "", signal }: ListOptions = {}): AsyncGenerator<string> {
+    const prefix = `${this.#address.prefix}${folder}/`;
+    const query = `?list-type=2&delimiter=%2F&prefix=${uriEncode(prefix)}`;
+    let position: string | undefined = after.startsWith(`${folder}/`)
+      ? `&start-after=${uriEncode(this.#address.prefix + after)}`
+      : "";
+    for (let last = ""; position !== undefined;) {
+      const page = await this.#page(query + position, signal);
+      if (page.next === position) throw this.#badListing("repeats a page");
+      position = page.next;
+      for (const path of page.paths) {
+        if (!path.startsWith(prefix)) throw this.#badListing("has keys outside the prefix");
+        const key = path.slice(this.#address.prefix.length);
+        if (!isObjectName(path.slice(prefix.length)) || key <= after) continue;
+        if (key <= last) throw this.#badListing("is not in ascending order");
+        last = key;
+        yield key;
+      }
+    }
+  }
+
+  async #page(
+    target: string,
+    signal: AbortSignal | undefined,
+  ): Promise<{ paths: string[]; next?: string }> {
+    const answer = await this.#send({ action: "ListBucket", target, signal });
+    const xml = answer.body.toString();
+    if (answer.status !== 200 || !/<\/ListBucket(V2)?Result>\s*$/.test(xml))
+      throw answerError(this.#address, answer);
+    const paths = textsOf(xml, "Key");
+    if (textsOf(xml, "IsTruncated")[0] !== "true") return { paths };
+    const [token = ""] = textsOf(xml, "NextContinuationToken");
+    if (token === "") throw this.#badListing("is incomplete, but names no next page");
+    return { paths, next: `&continuation-token=${uriEncode(token)}` };
+  }
+
+  #badListing(problem: string): TrubaError {
+    const text = `the archive ${this.name}: the store's listing ${problem}; use a store that implements ListObjectsV2`;
+    return new TrubaError("BADCONFIG", text);
+  }
+
+  #pathOf(key: string): string {
+    return `/${(this.#address.prefix + key).split("/").map(uriEncode).join("/")}`;
+  }
+
+  async #send(request: S3Request): Promise<S3Answer> {
+    const { signal } = request;
+    try {
+      const answer = await this.#sendSigned(request);
+      const isRenewed =
+        refusals.has(answer.status) && (await this.#keys.maybeRenew(answer.keys, signal));
+      return isRenewed ? await this.#sendSigned(request) : answer;
+    } catch (error) {
+      signal?.throwIfAborted();
+      throw requestError(this.#address, error);
+    }
+  }
+
+  async #sendSigned({ action, target, headers, body, signal }: S3Request): Promise<S3Answer> {
+    const keys = await this.#keys.current(signal);
+    // The server compares the bytes with this hash. WebCrypto computes it in the thread pool.
+    const hash = Buffer.from(await crypto.subtle.digest("SHA-256", body ?? Buffer.alloc(0)));
+    if (this.#signingKeys.size > 1) this.#signingKeys.clear();
+    const { AwsV4Signer } = await import("aws4fetch");
+    const signed = await new AwsV4Signer({
+      ...keys,
+      method: methods[action],
+      url: this.#address.bucketUrl + target,
+      headers: { ...headers, "x-amz-content-sha256": hash.toString("hex") },
+      service: "s3",
+      region: this.#address.region,
+      datetime: new Date(this.#clock.wallMs()).toISOString().replace(/\.\d+|\W/g, ""),
+      cache: this.#signingKeys,
+    }).sign();
+    const request = { ...signed, headers: Object.fromEntries(signed.headers), body };
+    return { ...(await this.#http.send(request, signal)), action, keys };
+  }
+}
+
+function isMissing({ status, body }: S3Answer): boolean {
+  return status === 404 && errorField(body, "Code") === "NoSuchKey";
+}
+
+function isPage({ headers, body }: S3Answer): boolean {
+  return body.length > 0 && /^text\/html/i.test(headers["content-type"] ?? "");
+}
