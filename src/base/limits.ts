@@ -854,6 +854,8 @@ export const limits = {
   archiveSpareSegmentsCount: 3,
   /** The lag beyond the usual one at which the status warns. */
   archiveLagMarginMs: 60_000,
+  /** The status also warns about a problem of the archive that has lasted this long. */
+  archiveProblemMaxMs: 60_000,
 
   // The archive (internal)
   /** A piece, or a part of a base, ends with the batch or record that reaches this size. */
@@ -888,6 +890,8 @@ export const limits = {
   archiveCheckEveryMs: 60_000,
   /** How often an empty start checks on the last writer. */
   archiveWatchEveryMs: 1_000,
+  /** While a backup is due, a member reads the archive at intervals that double up to this. */
+  archiveWatchMaxMs: 60_000,
   /** How many damaged pieces at the end of an archive a writer steps over. */
   archiveDamagedEndMaxCount: 16,
   /** How many of its earlier starts a directory recognizes in pieces. */

@@ -56,6 +56,12 @@ export function otherCluster(url: string, last: PieceHeader): ArchiveRefusal {
   );
 }
 
+export function replacedCluster(url: string, last: PieceHeader): ArchiveRefusal {
+  return new ArchiveRefusal(
+    `another cluster has claimed the archive ${url}, and last wrote at ${timeText(last.timeMs)}. If it has replaced this cluster, stop this one. Otherwise give this one another archive`,
+  );
+}
+
 export function oldCopy(places: Places, last: PieceHeader): ArchiveRefusal {
   const { url, directory } = places;
   return new ArchiveRefusal(

@@ -42,7 +42,7 @@ export interface ArchiveReport {
    * - `off`: the directory has an archive, but was opened without the option.
    */
   readonly state: "continuous" | "timed" | "standby" | "refused" | "off";
-  /** The age of the oldest write that a restore would lack. For `timed`, that of the last backup. */
+  /** The age of the oldest write that a restore would lack. In a cluster, that of the last backup. */
   readonly lagMs: number;
   /** A greater lag needs attention. */
   readonly lagLimitMs: number;
@@ -54,7 +54,12 @@ export interface ArchiveReport {
   readonly damagedValues: number;
   /** What is wrong at the moment. */
   readonly problem: string | undefined;
+  /** For how long there has been a problem without a break. */
+  readonly problemMs: number;
 }
+
+/** The cause of a lag for which the report has no `problem`. */
+export const slowUploadsText = "the uploads are too slow, or get no answer";
 
 export function settingsOf(options: ArchiveOptions) {
   return {

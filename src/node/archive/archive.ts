@@ -34,6 +34,7 @@ export class Archive {
   #mode: Mode;
   #activeSegment = 0;
   #closeEndMs = 0;
+  #problemMs = 0;
 
   /** Create it before the node writes to its log. */
   constructor(environment: Environment, node: ArchivedNode, opened: OpenedArchive) {
@@ -93,6 +94,7 @@ export class Archive {
     this.turnEnded();
     if (this.#mode.name === "continuous") this.#mode.shipper.wake();
     if (this.#mode.name === "timed") this.#mode.backups.tick();
+    this.#problemMs = this.report?.problem === undefined ? 0 : this.#problemMs + 1_000;
   }
 
   /** Call it before and after data changes without an entry. Only a new base can have that data. */
@@ -125,6 +127,7 @@ export class Archive {
     const state = isStandby ? "standby" : mode.name;
     // A backup may take as long as its interval.
     const usualMs = mode.name === "timed" ? 2 * (settings?.backupEveryMs ?? 0) : settings?.everyMs;
+    const problem = failure?.message ?? this.#otherProblem;
     return {
       url: settings?.store.name ?? this.#opened.state.current.url,
       state: failure instanceof ArchiveRefusal ? "refused" : state,
@@ -133,7 +136,8 @@ export class Archive {
       baseAtMs: base?.endMs,
       heldBytes: heldSegments * segmentBytes,
       damagedValues: base?.damagedValues ?? 0,
-      problem: isStandby ? undefined : (failure?.message ?? this.#otherProblem),
+      problem,
+      problemMs: problem === undefined ? 0 : this.#problemMs,
     };
   }
 
@@ -166,6 +170,7 @@ export class Archive {
   }
 
   get #otherProblem(): string | undefined {
+    if (this.#mode.name === "timed") return this.#mode.backups.problem;
     return this.#mode.name === "off" ? this.#offText : this.#bases?.problem;
   }
 
@@ -175,9 +180,9 @@ export class Archive {
   }
 
   #clusterMode(): Mode {
-    const { settings, writer } = this.#opened;
+    const { settings, state, writer } = this.#opened;
     if (settings === undefined || this.#bases === undefined) return { name: "none" };
-    const parts = { settings, writer, node: this.#node };
+    const parts = { settings, state, writer, node: this.#node };
     return { name: "timed", backups: new TimedBackups(this.#environment, parts, this.#bases) };
   }
 

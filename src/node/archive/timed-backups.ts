@@ -2,18 +2,22 @@
  * The archive of a cluster: a base at regular times, from the leader of partition 0. A member's log
  * has uncommitted entries and resets, so no entries are sent. The archive itself says when the next
  * backup is due, so a change of the leader neither skips nor repeats one.
+ *
+ * The other members read the archive while a backup is due. So each can report the lag, even if the
+ * leader lacks the option.
  */
 import type { Environment } from "../../base/environment.ts";
 import { TrubaError, asError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
-import { ArchiveRefusal, isOperational, otherCluster } from "./archive-errors.ts";
+import { backoffDelayMs, backoffRange } from "../../base/time/backoff-range.ts";
+import { isOperational, otherCluster, replacedCluster } from "./archive-errors.ts";
 import type { Base } from "./archive-format.ts";
 import { readBase, unlessDamaged } from "./archive-listing.ts";
 import type { BaseUploads } from "./base-uploads.ts";
 import type { WriterParts } from "./history-writer.ts";
 import { PieceChain } from "./piece-chain.ts";
 
-type TimedParts = Pick<WriterParts, "settings" | "node" | "writer">;
+type TimedParts = Pick<WriterParts, "settings" | "state" | "node" | "writer">;
 
 export class TimedBackups {
   failure: Error | undefined;
@@ -26,8 +30,9 @@ export class TimedBackups {
   readonly #stop = new AbortController();
   #checking: Promise<void> | undefined;
   #notBeforeMs = -Infinity;
-  /** The wall-clock time since which this node is on duty. */
-  #leadsSinceMs: number | undefined;
+  /** The checks since the backup became due, or since this node's role changed. */
+  #checksCount = 0;
+  #leads = false;
 
   constructor(environment: Environment, parts: TimedParts, bases: BaseUploads) {
     const { clusterId, nodeId } = parts.node.identity;
@@ -39,27 +44,51 @@ export class TimedBackups {
   }
 
   get leads(): boolean {
-    return this.#leadsSinceMs !== undefined;
+    return this.#leads;
   }
 
+  /** Counts from the start of the last backup, or else from this member's first use of the archive. */
   get lagMs(): number {
-    const sinceMs = this.base?.startMs ?? this.#leadsSinceMs ?? Infinity;
-    return Math.max(0, this.#environment.clock.wallMs() - sinceMs);
+    const { behindSinceMs = Infinity } = this.#parts.state.current;
+    return Math.max(0, this.#environment.clock.wallMs() - behindSinceMs);
+  }
+
+  /** What is wrong, apart from a {@link failure}. */
+  get problem(): string | undefined {
+    if (this.#bases.problem !== undefined) return this.#bases.problem;
+    if (!this.#isDue) return undefined;
+    // The last one may be under way, and one change of the leader is routine.
+    const abandonedCount = this.#begunCount - 1;
+    if (abandonedCount > 1)
+      return `${abandonedCount} backups in a row were not finished, because the leader of partition 0 keeps changing or its uploads fail`;
+    if (this.#leads || this.#checksCount <= limits.archiveWarnAttemptsCount) return undefined;
+    const isLate = this.lagMs > 2 * this.#parts.settings.backupEveryMs;
+    if (this.#begunCount > 0 && !isLate) return undefined;
+    return "the leader of partition 0 has not delivered the backup that is due; check its status, and give all members the same archive options";
   }
 
   /** Refuses to found a cluster over the archive of another, or without the store. */
   async check(): Promise<void> {
-    if (this.#parts.node.engine.isAlone) await this.#read(this.#stop.signal);
+    if (!this.#parts.node.engine.isAlone) return;
+    await this.#read(this.#stop.signal);
+    await this.#probe(this.#stop.signal);
   }
 
   /** Called every second. */
   tick(): void {
     const { clock } = this.#environment;
-    const { partitions, engine } = this.#parts.node;
-    if (this.#stop.signal.aborted || this.#checking !== undefined) return;
-    if (engine.isAlone || (partitions[0]?.ledTerm ?? 0) === 0) return this.#resign();
-    this.#leadsSinceMs ??= clock.wallMs();
-    if (!this.#isDue || !this.#bases.canBegin || clock.monotonicMs() < this.#notBeforeMs) return;
+    const { node, settings, state } = this.#parts;
+    if (this.#stop.signal.aborted || node.engine.isAlone) return;
+    const url = settings.store.name;
+    // It is stored, so that restarts do not hide that no backup arrives.
+    if (state.current.url !== url) state.note({ url, piece: 0, behindSinceMs: clock.wallMs() });
+    if (state.current.behindSinceMs === undefined) state.note({ behindSinceMs: clock.wallMs() });
+    this.#noteRole();
+    if (!this.#isDue) return this.#resetChecks();
+    if (this.#checking !== undefined || clock.monotonicMs() < this.#notBeforeMs) return;
+    if (this.#leads && !this.#bases.canBegin) return;
+    const range = backoffRange(limits.archiveWatchEveryMs, limits.archiveWatchMaxMs);
+    this.#notBeforeMs = clock.monotonicMs() + backoffDelayMs(range, ++this.#checksCount, 1);
     this.#checking = this.#maybeBegin(this.#stop.signal)
       .catch((error: unknown) => this.#noteFailure(asError(error)))
       .finally(() => {
@@ -79,21 +108,47 @@ export class TimedBackups {
     return ageMs >= this.#parts.settings.backupEveryMs;
   }
 
-  #resign(): void {
+  /** The backups that this cluster has begun since its newest base. */
+  get #begunCount(): number {
+    const { last } = this.#chain;
+    if (last?.kind !== "backup" || last.clusterId !== this.#parts.node.identity.clusterId) return 0;
+    return last.number - Math.max(this.base?.number ?? 0, last.served - 1);
+  }
+
+  #noteRole(): void {
+    const leads = (this.#parts.node.partitions[0]?.ledTerm ?? 0) > 0;
+    if (leads === this.#leads) return;
+    this.#leads = leads;
+    this.#resetChecks();
+    if (leads) return;
     this.#bases.abort();
-    this.#leadsSinceMs = undefined;
-    this.base = undefined;
-    this.failure = undefined;
+    this.#bases.failure = undefined;
+    this.#bases.retentionFailure = undefined;
+  }
+
+  #resetChecks(): void {
+    this.#checksCount = 0;
+    this.#notBeforeMs = -Infinity;
+  }
+
+  #noteBase(base: Base | undefined): void {
+    if (base?.number !== this.base?.number) this.#resetChecks();
+    this.base = base;
+    if (base?.isTimed) this.#parts.state.note({ piece: base.number, behindSinceMs: base.startMs });
   }
 
   async #maybeBegin(signal: AbortSignal): Promise<void> {
     await this.#read(signal);
-    if (this.#isDue) await this.#begin(signal);
+    if (this.#leads && this.#isDue && this.#bases.canBegin) await this.#begin(signal);
     this.failure = undefined;
   }
 
+  async #probe(signal: AbortSignal): Promise<void> {
+    if (!this.#parts.settings.singleWriter) await this.#chain.probe(signal);
+  }
+
   async #read(signal: AbortSignal): Promise<void> {
-    const { settings, node } = this.#parts;
+    const { settings, state, node } = this.#parts;
     const ownBase = async (number: number): Promise<Base | undefined> => {
       const base = await readBase(settings.store, number, signal).catch(unlessDamaged);
       return base?.clusterId === node.identity.clusterId ? base : undefined;
@@ -101,18 +156,20 @@ export class TimedBackups {
     await this.#chain.read(0, signal);
     const { last, bases } = this.#chain;
     if (last !== undefined && last.clusterId !== node.identity.clusterId) {
-      const refusal = otherCluster(settings.store.name, last);
+      const url = settings.store.name;
+      // Two clusters that keep `claim` must not take the archive in turns.
+      if (state.hasWrittenTo(url)) throw replacedCluster(url, last);
       // A founder that waits for its members is empty.
-      if (!settings.claim || node.engine.isAlone) throw refusal;
-      // Two clusters that keep the option must not take the archive in turns.
-      for (const number of bases) if (await ownBase(number)) throw refusal;
+      if (!settings.claim || node.engine.isAlone) throw otherCluster(url, last);
+      // A new member remembers nothing, but the archive may.
+      for (const number of bases) if (await ownBase(number)) throw replacedCluster(url, last);
     }
-    if (!settings.singleWriter) await this.#chain.probe(signal);
     const newest = bases.at(-1);
-    this.base = newest === undefined ? undefined : await ownBase(newest);
+    this.#noteBase(newest === undefined ? undefined : await ownBase(newest));
   }
 
   async #begin(signal: AbortSignal): Promise<void> {
+    await this.#probe(signal);
     const { last, next } = this.#chain;
     const isOwn = last?.clusterId === this.#parts.node.identity.clusterId;
     const piece = this.#chain.prepare({
@@ -123,26 +180,29 @@ export class TimedBackups {
       served: isOwn && last.kind === "backup" ? last.served : next,
       claim: isOwn ? last.claim : next,
     });
-    if (!(await this.#chain.maybeAppend(piece, signal))) return;
+    if (!(await this.#chain.maybeAppend(piece, signal)) || !this.#leads) return;
     this.#bases.begin({
       piece,
-      lastPiece: async () => piece.header,
-      stored: (base) => {
-        this.base = base;
+      lastPiece: async () => {
+        // The next leader may have begun its own backup since the last tick.
+        this.#noteRole();
+        return piece.header;
       },
+      stored: (base) => this.#noteBase(base),
     });
   }
 
   #noteFailure(error: Error): void {
-    const { clock, logger } = this.#environment;
+    const { logger } = this.#environment;
     const { settings, node } = this.#parts;
     if (!isOperational(error)) return node.fail(error);
     if (this.#stop.signal.aborted) return;
+    const text = this.#leads ? "no backup is archived" : "cannot check the archive's last backup";
     if (this.failure === undefined)
-      logger.error({ url: settings.store.name }, `no backup is archived: ${error.message}`);
+      logger[this.#leads ? "error" : "warn"](
+        { url: settings.store.name },
+        `${text}: ${error.message}`,
+      );
     this.failure = error;
-    const isFinal = error instanceof ArchiveRefusal;
-    const pauseMs = isFinal ? settings.backupEveryMs : limits.archiveBaseRetryFirstMs;
-    this.#notBeforeMs = clock.monotonicMs() + pauseMs;
   }
 }
