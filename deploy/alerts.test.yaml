@@ -210,6 +210,11 @@ tests:
       # A backup at minute 1, and a restart after ten minutes.
       - series: truba_backup_completed_timestamp_seconds{job="truba",instance="a"}
         values: 60x9 0x2300
+      # This one has an archive instead.
+      - series: truba_backup_completed_timestamp_seconds{job="truba-shop",instance="b"}
+        values: 0x2300
+      - series: truba_archive_lag_seconds{job="truba-shop",instance="b"}
+        values: 1x2300
     alert_rule_test:
       - { alertname: TrubaBackupOld, eval_time: 2220m }
       - alertname: TrubaBackupOld
@@ -219,6 +224,49 @@ tests:
             exp_annotations:
               summary: truba has had no backup for 36 hours
               runbook: docs/operations/runbook.md#the-last-backup-is-old
+  - interval: 1m
+    input_series:
+      - series: truba_archive_lag_seconds{job="truba",instance="a"}
+        values: 1x8 60+60x4
+      - series: truba_archive_lag_limit_seconds{job="truba",instance="a"}
+        values: 61x13
+      # A member of a cluster, between two hourly backups.
+      - series: truba_archive_lag_seconds{job="truba",instance="b"}
+        values: 2700+60x13
+      - series: truba_archive_lag_limit_seconds{job="truba",instance="b"}
+        values: 7260x13
+    alert_rule_test:
+      - { alertname: TrubaArchiveLagging, eval_time: 11m }
+      - alertname: TrubaArchiveLagging
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: { job: truba, instance: a, severity: warning }
+            exp_annotations:
+              summary: The archive of a lacks the writes of the last 4m 0s
+              runbook: docs/operations/runbook.md#the-archive-lags
+  - interval: 1m
+    input_series:
+      - series: truba_archive_failing{job="truba",instance="a"}
+        values: 0x9 1x16
+      - series: truba_archive_damaged_values{job="truba",instance="a"}
+        values: 0x26
+      - series: truba_archive_failing{job="truba",instance="b"}
+        values: 0x26
+      - series: truba_archive_damaged_values{job="truba",instance="b"}
+        values: 0x9 2x16
+    alert_rule_test:
+      - { alertname: TrubaArchiveFailing, eval_time: 24m }
+      - alertname: TrubaArchiveFailing
+        eval_time: 25m
+        exp_alerts:
+          - exp_labels: { job: truba, instance: a, severity: warning }
+            exp_annotations:
+              summary: The archive of a has a problem
+              runbook: docs/operations/runbook.md#the-archive-lags
+          - exp_labels: { job: truba, instance: b, severity: warning }
+            exp_annotations:
+              summary: The archive of b has a problem
+              runbook: docs/operations/runbook.md#the-archive-lags
   - interval: 1m
     input_series:
       - series: truba_handler_up{job="truba",instance="a",name="emails"}

@@ -138,13 +138,30 @@ groups:
           summary: The upgrade of {{ $labels.job }} is not finished
           runbook: docs/operations/runbook.md#an-upgrade-is-stuck
       # The metric begins at 0 with each start, so the rule looks back over restarts.
+      # An archive replaces manual backups, and has its own alerts.
       - alert: TrubaBackupOld
-        expr: time() - max by (job) (max_over_time(truba_backup_completed_timestamp_seconds[2d])) > 36 * 3600
+        expr: >-
+          time() - max by (job) (max_over_time(truba_backup_completed_timestamp_seconds[2d])) > 36 * 3600
+          unless on (job) truba_archive_lag_seconds
         for: 1h
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.job }} has had no backup for 36 hours"
           runbook: docs/operations/runbook.md#the-last-backup-is-old
+      - alert: TrubaArchiveLagging
+        expr: truba_archive_lag_seconds > truba_archive_lag_limit_seconds
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: The archive of {{ $labels.instance }} lacks the writes of the last {{ $value | humanizeDuration }}
+          runbook: docs/operations/runbook.md#the-archive-lags
+      - alert: TrubaArchiveFailing
+        expr: truba_archive_failing == 1 or truba_archive_damaged_values > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: The archive of {{ $labels.instance }} has a problem
+          runbook: docs/operations/runbook.md#the-archive-lags
       - alert: TrubaHandlerDown
         expr: truba_handler_up == 0
         for: 5m

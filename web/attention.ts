@@ -112,6 +112,7 @@ export function clusterFindings(status: NodeStatus): Finding[] {
   const to = href(["cluster"]);
   const warnings = new Set([
     status.warning,
+    status.archiveWarning,
     status.logWarning,
     status.workWarning,
     status.valueWarning,

@@ -1,5 +1,6 @@
 /** The tables of the HTTP and metrics references, read from a node that runs in memory. */
 import type { Fields } from "../../src/protocol/verbs/field.ts";
+import { archiveMetrics } from "../../src/server/metrics/archive-metrics.ts";
 import { databaseMetrics } from "../../src/server/metrics/node-metrics.ts";
 import { type Route, groups } from "../../src/server/http/route.ts";
 import { postgresMetrics } from "../../src/server/metrics/postgres-metrics.ts";
@@ -43,8 +44,12 @@ export async function metricsTable(): Promise<string> {
   const scraped = [...scrape.matchAll(/^# HELP (truba_\w+) (.*)\n# TYPE \w+ (\w+)$/gm)].map(
     ([, name = "", help = "", type = ""]) => ({ name, help, type }),
   );
-  // A node in memory lacks the metrics of the disk and of PostgreSQL.
-  const others = [...databaseMetrics(world.node, () => 0), ...postgresMetrics(() => undefined)]
+  // A node in memory lacks the metrics of the disk, of PostgreSQL and of an archive.
+  const others = [
+    ...databaseMetrics(world.node, () => 0),
+    ...postgresMetrics(() => undefined),
+    ...archiveMetrics(() => undefined),
+  ]
     .filter(({ name }) => !scraped.some((one) => one.name === name))
     .map(({ name, help }) => ({ name, help, type: name.endsWith("_total") ? "counter" : "gauge" }));
   const rows = [...scraped, ...others].map(

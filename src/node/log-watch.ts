@@ -1,6 +1,6 @@
 /**
- * Notices a log that stays above its bound, and names the group that pins its oldest segment. Under
- * a heavy load the log may be long as well, but then its oldest segment keeps changing.
+ * Notices a log that stays above its bound, and names what pins its oldest segment. Under a
+ * heavy load the log may be long as well, but then its oldest segment keeps changing.
  */
 import { limits } from "../base/limits.ts";
 import type { Logger } from "../base/logger.ts";
@@ -8,10 +8,16 @@ import { sizeText } from "../base/size.ts";
 import type { LogRetention } from "../cluster/transfer/log-retention.ts";
 import { documentsWalGroup } from "../documents/storage/journal.ts";
 import type { Wal } from "../wal/wal.ts";
+import { slowUploadsText } from "./archive/archive-options.ts";
+import type { Archive } from "./archive/archive.ts";
 
 /** The parts of the node that the watch uses. */
 interface WatchedNode {
-  readonly wal: Pick<Wal, "pinning" | "activeSegment" | "liveSegments" | "diskBytes">;
+  readonly wal: Pick<
+    Wal,
+    "pinning" | "activeSegment" | "liveSegments" | "heldSegments" | "diskBytes"
+  >;
+  readonly archive: Pick<Archive, "report"> | undefined;
   readonly damaged: ReadonlyMap<number, unknown>;
   readonly retiredFiles: ReadonlySet<number>;
   readonly checkpoints: { readonly durable: boolean };
@@ -19,7 +25,7 @@ interface WatchedNode {
 }
 
 export interface LogPin {
-  /** `documents`, or `partition N`. */
+  /** `archive`, `documents`, or `partition N`. */
   readonly group: string;
   readonly warning: string;
 }
@@ -41,17 +47,14 @@ export class LogWatch {
   /** Called every second. */
   tick(): void {
     const { wal } = this.#node;
-    const oldestSegment = wal.activeSegment - wal.liveSegments + 1;
-    const isAbove = wal.liveSegments > limits.checkpointSegmentsMaxCount;
+    const count = wal.liveSegments + wal.heldSegments;
+    const oldestSegment = wal.activeSegment - count + 1;
+    const isAbove = count > limits.checkpointSegmentsMaxCount;
     const stays = isAbove && oldestSegment === this.#oldestSegment;
     this.#oldestSegment = oldestSegment;
     this.#pinnedMs = stays ? this.#pinnedMs + 1_000 : 0;
     const before = this.pin;
-    const group =
-      this.#pinnedMs >= limits.logPinnedMaxMs
-        ? (this.#unusable ?? wal.pinning()?.group)
-        : undefined;
-    this.pin = group === undefined ? undefined : this.#describe(group);
+    this.pin = this.#pinnedMs >= limits.logPinnedMaxMs ? this.#describe(count) : undefined;
     if (this.pin?.group === before?.group) return;
     if (this.pin === undefined) this.#logger.info({}, "the log is being freed again");
     else this.#logger.warn({ group: this.pin.group }, this.pin.warning);
@@ -62,12 +65,19 @@ export class LogWatch {
     return [...this.#node.damaged.keys(), ...this.#node.retiredFiles][0];
   }
 
-  #describe(id: number): LogPin {
-    const { liveSegments, diskBytes } = this.#node.wal;
+  #describe(count: number): LogPin | undefined {
+    const { wal, archive } = this.#node;
+    const size = `${count} segments (${sizeText(wal.diskBytes)})`;
+    const stays = `the log stays at ${size}, above its bound of ${limits.checkpointSegmentsMaxCount}`;
+    const report = archive?.report;
+    if (wal.heldSegments > 0 && report !== undefined) {
+      const warning = `${stays}, because the archive ${report.url} lacks the oldest one: ${report.problem ?? slowUploadsText}`;
+      return { group: "archive", warning };
+    }
+    const id = this.#unusable ?? wal.pinning()?.group;
+    if (id === undefined) return undefined;
     const group = id === documentsWalGroup ? "documents" : `partition ${id}`;
-    const size = `${liveSegments} segments (${sizeText(diskBytes)})`;
-    const bound = `its bound of ${limits.checkpointSegmentsMaxCount}`;
-    const warning = `the log stays at ${size}, above ${bound}, because the entries of ${group} pin the oldest one: ${this.#cause(id)}`;
+    const warning = `${stays}, because the entries of ${group} pin the oldest one: ${this.#cause(id)}`;
     return { group, warning };
   }
 

@@ -75,6 +75,22 @@ const values = {
 
 export type ValueStatus = ValuesOf<typeof values>;
 
+const archive = {
+  url: text("the archive's URL or directory", { example: "s3://backups/shop" }),
+  state: choice(
+    ["continuous", "timed", "standby", "refused", "off"],
+    "continuous: the node sends its log; timed: it uploads its cluster's backups; standby: another member does; refused: the archive belongs to another writer; off: the directory was opened without its archive",
+  ),
+  lagMs: count("age of the oldest write that is not archived; in a cluster, of the last backup"),
+  lagLimitMs: count("the lag above which the status warns"),
+  baseAtMs: moment("when the archive's last base, a full backup, ended").optional(),
+  heldBytes: count("size of the log segments that are kept only for the archive"),
+  damagedValues: count("damaged values that the last base lacks"),
+  problem: text("what is wrong at the moment, even if only one request has failed").optional(),
+};
+
+export type ArchiveStatus = ValuesOf<typeof archive>;
+
 /** What a node knows without asking another. INFO, TRUBA.STATUS and `/v1/status` all show it. */
 const localStatus = {
   cluster: heartbeat.cluster,
@@ -92,6 +108,8 @@ const localStatus = {
   }),
   logBytes: count("disk space used by the log"),
   logWarning: text("why the log stays above its bound").optional(),
+  archive: object(archive, "the continuous backup; absent if the node has none").optional(),
+  archiveWarning: text("why the archive needs attention").optional(),
   values: object(values).optional(),
   workWarning: text("which work waits for room in memory or on disk, and what to do").optional(),
   valueWarning: text("what to do about damaged or unreadable values").optional(),

@@ -5,7 +5,7 @@ import type {
   PlacedPartition,
   PlacementStatus,
 } from "../../src/protocol/cluster-status.ts";
-import type { LocalPartition, NodeStatus } from "../../src/protocol/node-status.ts";
+import type { ArchiveStatus, LocalPartition, NodeStatus } from "../../src/protocol/node-status.ts";
 import { clusterFindings } from "../attention.ts";
 import { send, sendForJson } from "../http.ts";
 import { useStatus } from "../node-context.ts";
@@ -13,7 +13,7 @@ import { Action } from "../parts/action.tsx";
 import { Badge, Card, Facts, Loaded, Notice, Title, type Tone } from "../parts/layout.tsx";
 import { type Column, Table } from "../parts/table.tsx";
 import { usePolled } from "../polling.ts";
-import { countText, counted, spanText } from "../text.ts";
+import { countText, counted, relativeText, spanText } from "../text.ts";
 
 /**
  * How long the backup's object URL stays valid, which is ample for the browser to save the file.
@@ -30,7 +30,7 @@ const stateTones: Readonly<Record<PlacedPartition["state"], Tone>> = {
 
 export function Cluster() {
   const status = useStatus();
-  const { nodes, advice, database } = status;
+  const { nodes, advice, database, archive } = status;
   const upCount = nodes.filter(({ health }) => health !== "down").length;
   return (
     <>
@@ -42,6 +42,7 @@ export function Cluster() {
       <Card title="Nodes" note={`${upCount} of ${nodes.length} up, feature level ${status.level}`}>
         <Table label="Nodes" rows={nodes} keyOf={({ id }) => id} columns={memberColumns} />
       </Card>
+      {archive && <Archive archive={archive} />}
       {database ? <Database database={database} /> : <Partitions />}
       <ThisNode status={status} />
     </>
@@ -177,6 +178,39 @@ function Database({
           </Notice>
         ))}
       </div>
+    </Card>
+  );
+}
+
+const archiveStates: Readonly<Record<ArchiveStatus["state"], string>> = {
+  continuous: "continuous",
+  timed: "timed backups, by this node",
+  standby: "timed backups, by another node",
+  refused: "refused",
+  off: "off",
+};
+
+function Archive({ archive }: { archive: ArchiveStatus }) {
+  const { timeMs, archiveWarning } = useStatus();
+  const { url, state, lagMs, lagLimitMs, baseAtMs, heldBytes, problem } = archive;
+  const isStopped = state === "refused" || state === "off";
+  const tone = problem === undefined ? "good" : "mild";
+  const lag = (
+    <Badge tone={isStopped || lagMs > lagLimitMs ? "bad" : tone}>
+      {lagMs === 0 ? "nothing" : `the last ${spanText(lagMs)}`}
+    </Badge>
+  );
+  return (
+    <Card title="Archive" note={url}>
+      <Facts
+        facts={[
+          ["Not archived", lag],
+          ["State", archiveStates[state]],
+          ["Last base", baseAtMs === undefined ? "none known" : relativeText(baseAtMs, timeMs)],
+          ["Log kept for it", heldBytes === 0 ? undefined : sizeText(heldBytes)],
+          ["Note", problem && archiveWarning?.includes(problem) ? undefined : problem, "whole"],
+        ]}
+      />
     </Card>
   );
 }

@@ -8,7 +8,7 @@ import { Chart, activityEveryMs } from "../parts/chart.tsx";
 import { CopyButton } from "../parts/copy-button.tsx";
 import { Badge, Card, Facts, Loaded, Title } from "../parts/layout.tsx";
 import { usePolled } from "../polling.ts";
-import { countText, sum } from "../text.ts";
+import { countText, spanText, sum } from "../text.ts";
 import { searchQueues } from "./queues.tsx";
 
 /** How many queues are listed per problem. The rest share one link. */
@@ -108,7 +108,8 @@ const sectionLink = (section: string, count: number) => (
 );
 
 function Totals() {
-  const { queuesCount, tasks, workflows, sessions, records, documents, nodes } = useStatus();
+  const { queuesCount, tasks, workflows, sessions, records, documents, nodes, archive } =
+    useStatus();
   const openRuns = sum(
     workflows.map(({ running, waiting, blocked }) => running + waiting + blocked),
   );
@@ -124,6 +125,7 @@ function Totals() {
             ["Records", sectionLink("records", records)],
             ["Documents", sectionLink("documents", documents.count)],
             ["Nodes up", sectionLink("cluster", nodes.filter(({ up }) => up).length)],
+            ["Archive lag", archive && <a href={href(["cluster"])}>{spanText(archive.lagMs)}</a>],
           ]}
         />
       </Card>

@@ -36,6 +36,12 @@ export function metricsOfEach<Item>(
     );
 }
 
+/** Returns a factory for metrics that have no sample while their item is absent. */
+export function metricsOfOne<Item>(prefix: string, read: () => Item | undefined) {
+  const items = () => [read()].filter((item) => item !== undefined);
+  return metricsOfEach(prefix, items, () => ({}));
+}
+
 /** A sample for each value of one label. */
 export function samplesBy(label: string, values: Readonly<Record<string, number>>): Sample[] {
   return Object.entries(values).map(([name, value]) => ({ labels: { [label]: name }, value }));

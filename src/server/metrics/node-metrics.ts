@@ -14,6 +14,7 @@ import { readinessError } from "../../node/readiness.ts";
 import { kindStatuses } from "../status/backlog.ts";
 import { healthOf, isStaying } from "../members.ts";
 import type { ServerContext } from "../server-context.ts";
+import { archiveMetrics } from "./archive-metrics.ts";
 import { documentMetrics } from "./document-metrics.ts";
 import { type Metric, metric, metricsOfEach, samplesBy } from "./metrics-registry.ts";
 import { placementMetrics } from "./placement-metrics.ts";
@@ -53,6 +54,7 @@ export function databaseMetrics(
       "Unix time when this process last sent a complete backup; 0 if never.",
       () => node.backups.completedAtMs / 1_000,
     ),
+    ...(node.archive === undefined ? [] : archiveMetrics(() => node.archive?.report)),
     ...memoryMetrics(node),
     ...partitionMetrics(node),
     ...machineMetrics(node),
@@ -119,7 +121,7 @@ function logMetrics(node: Node, freeBytes: MetricsSources["freeBytes"]): readonl
     metric(
       "truba_log_segments",
       "Log segments with entries not yet covered by a checkpoint.",
-      () => wal.statistics.liveSegments,
+      () => wal.liveSegments,
     ),
     metric(
       "truba_log_spare_segments",

@@ -1,6 +1,6 @@
 /** Metrics of a log in PostgreSQL. Those of the inbox have no sample while it is unknown. */
 import type { DatabaseStatus } from "../../protocol/node-status.ts";
-import { type Metric, metricsOfEach } from "./metrics-registry.ts";
+import { type Metric, metricsOfOne } from "./metrics-registry.ts";
 
 export function postgresMetrics(status: () => DatabaseStatus | undefined): readonly Metric[] {
   const database = metricsOfOne("truba_database", status);
@@ -38,9 +38,4 @@ export function postgresMetrics(status: () => DatabaseStatus | undefined): reado
       (is) => is.oldestMs / 1_000,
     ),
   ];
-}
-
-function metricsOfOne<Item>(prefix: string, read: () => Item | undefined) {
-  const items = () => [read()].filter((item) => item !== undefined);
-  return metricsOfEach(prefix, items, () => ({}));
 }

@@ -3,6 +3,7 @@ import { present } from "../../base/present.ts";
 import { purgeAdvice } from "../../machines/value-holders.ts";
 import { upgradeNotice } from "../../node/upgrade.ts";
 import type { LocalStatus, Usage } from "../../protocol/node-status.ts";
+import { archiveStatus, archiveWarning } from "./archive-status.ts";
 import { databaseStatus } from "./database-status.ts";
 import { documentWarning } from "./document-warning.ts";
 import type { ServerContext } from "../server-context.ts";
@@ -10,6 +11,7 @@ import type { ServerContext } from "../server-context.ts";
 export function localStatus({ node, version, deliveries }: ServerContext): LocalStatus {
   const { identity, memory } = node;
   const values = node.hasReferences ? node.values.status : undefined;
+  const archive = node.archive?.report;
   return {
     cluster: identity.clusterName,
     node: identity.name,
@@ -28,6 +30,8 @@ export function localStatus({ node, version, deliveries }: ServerContext): Local
       upgrade: upgradeNotice(node),
       database: databaseStatus(node),
       logWarning: node.logWatch.pin?.warning,
+      archive: archive && archiveStatus(archive),
+      archiveWarning: archive && archiveWarning(archive),
       workWarning: node.workWatch.warning,
       values,
       valueWarning: values && valueWarningOf(node, values.damaged),

@@ -38,8 +38,8 @@ suite("deploy/", { skip: notBuilt || missing("openssl") }, () => {
     const samples = (await response.text()).split("\n");
     for (const { alert, expr } of rules) {
       for (const [, name = "", label = ""] of expr.matchAll(/(truba_\w+)(?:\{(.*?)\})?/g)) {
-        // These exist only on PostgreSQL. docs.test.ts checks their names.
-        if (name.startsWith("truba_database_")) continue;
+        // These exist only on PostgreSQL, or with an archive. docs.test.ts checks their names.
+        if (/^truba_(database|archive)_/.test(name)) continue;
         const found = samples.filter((line) => line.split(/[ {]/)[0] === name);
         assert.ok(
           found.some((line) => line.includes(label)),

@@ -9,7 +9,7 @@ import type {
   WorkflowStatus,
 } from "../../../protocol/cluster-status.ts";
 import type { ClusterMemberStatus, Heartbeat } from "../../../protocol/heartbeat.ts";
-import type { HandlerStatus, InboxStatus } from "../../../protocol/node-status.ts";
+import type { ArchiveStatus, HandlerStatus, InboxStatus } from "../../../protocol/node-status.ts";
 import { newerWorkerAdvice } from "../../../protocol/workflow-names.ts";
 import { downVotersWarning } from "../../../server/status/voter-warnings.ts";
 import { cellText, counted, numberColumns, pairsText, tableText } from "../../output.ts";
@@ -47,6 +47,7 @@ export function statusText(status: Status): string {
     ["Connections", `${local.connections} of at most ${local.connectionsMaxCount}`],
     ...logRows(local),
     ["Checkpoints", `${sizeText(local.checkpointBytes)} on disk`],
+    ...archiveRows(local, heartbeat.timeMs),
     [
       "Memory",
       `${sizeText(local.memoryBytes)} resident, including ${sizeText(local.stateBytes)} of state`,
@@ -81,6 +82,26 @@ function valueRows(values: Local["values"]): Row[] {
     ],
     ["Cache", `${sizeText(cacheBytes)}, hits: ${cellText(hits)}, misses: ${cellText(misses)}`],
   ];
+}
+
+/** Texts are escaped, because they may quote the store's answer. */
+function archiveRows({ archive, archiveWarning }: Local, nowMs: number): Row[] {
+  if (archive === undefined) return [];
+  const { url, state, baseAtMs, heldBytes, problem } = archive;
+  const base =
+    baseAtMs === undefined ? "no base known" : `last base ${ageText(nowMs - baseAtMs)} ago`;
+  const held = heldBytes === 0 ? "" : `; ${sizeText(heldBytes)} of the log are kept for it`;
+  const isUnreported = problem !== undefined && archiveWarning?.includes(problem) !== true;
+  return [
+    ["Archive", `${escaped(url)}, ${state}, ${base}`],
+    ["Archive lag", lagText(archive) + held],
+    ["Archive note", isUnreported ? escaped(problem) : undefined],
+  ];
+}
+
+function lagText({ state, lagMs }: ArchiveStatus): string {
+  if (state === "continuous" && lagMs === 0) return "none, all writes are archived";
+  return lagMs < 1_000 ? `${lagMs} ms` : ageText(lagMs);
 }
 
 /** Row text is escaped, because any role that can insert a row controls it. */
@@ -140,7 +161,8 @@ function noticeRows({ local, heartbeat, nodes, cluster }: Status): Row[] {
   const { placement, advice, waits = [] } = cluster ?? {};
   const warnings = new Set([
     heartbeat.warning ?? (placement ? undefined : downVotersWarning(nodes)),
-    local.logWarning,
+    local.archiveWarning && escaped(local.archiveWarning),
+    local.logWarning && escaped(local.logWarning),
     local.workWarning,
     local.valueWarning,
     local.documentWarning,
@@ -159,7 +181,11 @@ function noticeRows({ local, heartbeat, nodes, cluster }: Status): Row[] {
 }
 
 function oldestText(ageMs: number): string {
-  return `the oldest for ${durationText(Math.floor(ageMs / 1_000))}`;
+  return `the oldest for ${ageText(ageMs)}`;
+}
+
+function ageText(ageMs: number): string {
+  return durationText(Math.floor(Math.max(0, ageMs) / 1_000));
 }
 
 function roleText(led: number, all: number): string {

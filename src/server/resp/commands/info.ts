@@ -2,7 +2,12 @@
 import { escaped } from "../../../base/shown-value.ts";
 import { targetText } from "../../../machines/schedules/schedule-row.ts";
 import type { Backlog } from "../../../protocol/cluster-status.ts";
-import type { DatabaseStatus, HandlerStatus, InboxStatus } from "../../../protocol/node-status.ts";
+import type {
+  DatabaseStatus,
+  HandlerStatus,
+  InboxStatus,
+  LocalStatus,
+} from "../../../protocol/node-status.ts";
 import type { RespWriter } from "../../../protocol/resp/resp-writer.ts";
 import { localBacklog } from "../../status/backlog.ts";
 import { type Call, textOf } from "../call.ts";
@@ -163,12 +168,13 @@ function truba(context: ServerContext): readonly InfoLine[] {
     ["truba_log_disk_bytes", status.logBytes],
     ["truba_log_segments", usage.segments],
     ["truba_log_spare_segments", usage.spareSegments],
-    ["truba_log_warning", status.logWarning],
+    ["truba_log_warning", status.logWarning && escaped(status.logWarning)],
     ["truba_log_batches", log.batches],
     ["truba_log_bytes", log.bytes],
     ["truba_log_sync_mode", usage.syncMode],
     ["truba_log_sync_average_ms", usage.syncAverageMs.toFixed(3)],
     ["truba_log_sync_max_ms", log.syncMaxMs.toFixed(3)],
+    ...archiveLines(status),
     ["truba_values_live_bytes", status.values?.liveBytes],
     ["truba_values_dead_bytes", status.values?.deadBytes],
     ["truba_values_misses", status.values?.misses],
@@ -179,6 +185,22 @@ function truba(context: ServerContext): readonly InfoLine[] {
     ["truba_event_loop_delay_max_ms", maxMs.toFixed(3)],
     ...backlogLines(localBacklog(node)),
     ...status.handlers.flatMap(handlerLines),
+  ];
+}
+
+/** Texts are escaped, because they may quote the store's answer. */
+function archiveLines({ archive, archiveWarning }: LocalStatus): readonly InfoLine[] {
+  if (archive === undefined) return [];
+  return [
+    ["truba_archive", escaped(archive.url)],
+    ["truba_archive_state", archive.state],
+    ["truba_archive_lag_ms", archive.lagMs],
+    ["truba_archive_lag_limit_ms", archive.lagLimitMs],
+    ["truba_archive_base_time_ms", archive.baseAtMs],
+    ["truba_archive_held_bytes", archive.heldBytes],
+    ["truba_archive_damaged_values", archive.damagedValues],
+    ["truba_archive_problem", archive.problem && escaped(archive.problem)],
+    ["truba_archive_warning", archiveWarning && escaped(archiveWarning)],
   ];
 }
 
