@@ -106,6 +106,8 @@ suite("the package's entry points", () => {
   test("the browser entry point exports everything that does not require Node.js", () => {
     const [node = [], browser = []] = names;
     assert.deepEqual(node.filter((name) => !browser.includes(name)).sort(), [
+      "ArchiveOptions",
+      "ArchivedOptions",
       "BackupResult",
       "Clock",
       "ConnectOptions",
@@ -118,6 +120,7 @@ suite("the package's entry points", () => {
       "MemoryOptions",
       "OpenOptions",
       "SessionKind",
+      "StoreCredentials",
       "Timer",
       "TlsTrust",
       "VirtualClock",

@@ -444,6 +444,12 @@ export const errorKinds = {
     meaning:
       "The node has stopped because it can no longer make writes durable. The request was not executed. From the node of `open` without `shared`, it names the cause and is not retryable.",
   },
+  NOTARCHIVED: {
+    status: 504,
+    retryable: true,
+    meaning:
+      "The writes did not reach the archive in time. They are on the node's disk, and the upload goes on. The message names the lag and its cause. Repeat the wait, not the writes.",
+  },
   // Data at rest
   DATALOCKED: {
     status: 500,

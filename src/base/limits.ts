@@ -822,8 +822,16 @@ export const limits = {
   // The archive
   /** Default time between two uploads of the log. */
   archiveEveryMs: 1_000,
+  /** The least value of the archive's `every`. */
+  archiveEveryMinMs: 10,
+  /** Its greatest value. */
+  archiveEveryMaxMs: 60_000,
   /** Default time for which any moment can be restored. */
   archiveKeepMs: 604_800_000,
+  /** The least value of the archive's `keep`. */
+  archiveKeepMinMs: 3_600_000,
+  /** Its greatest value, a hundred years. */
+  archiveKeepMaxMs: 3_153_600_000_000,
   /** Default time between two backups of a cluster. */
   archiveBackupEveryMs: 3_600_000,
   /** A new base is due once the entries since the last one exceed both its size and this. */
@@ -1020,6 +1028,10 @@ export const limits = {
   sharedHandoverMs: 2_000,
   /** The longest pause between attempts to lock a shared directory that nobody serves. */
   sharedLockRetryMaxMs: 2_000,
+  /** The pause between those attempts after the archive has refused the directory. */
+  sharedRefusedRetryMs: 60_000,
+  /** After its timeout, `db.archived()` waits this long for the owner to name the lag. */
+  sharedLagAnswerMs: 500,
   /** A process warns when its shared directory has had no owner for this long. */
   sharedWaitWarnMs: 10_000,
   /** The period in which an embedded node without a logger counts its lines. */

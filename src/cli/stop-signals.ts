@@ -10,8 +10,15 @@ const sameSignalMs = 1_000;
 const progressLogEveryMs = 1_000;
 const forcedExitCode = 1;
 
-/** Stops the node and returns the exit code. Announces each wait through `waitFor`. */
-export type GracefulStop = (waitFor: (text: string) => void) => Promise<number>;
+export interface StopProgress {
+  /** Announces a wait. */
+  readonly waitFor: (text: string) => void;
+  /** The time until the process exits anyway. */
+  readonly remainingMs: () => number;
+}
+
+/** Stops the node and returns the exit code. */
+export type GracefulStop = (progress: StopProgress) => Promise<number>;
 
 export class StopSignals {
   readonly #logger: Logger;
@@ -61,7 +68,11 @@ export class StopSignals {
       this.#logger.error(fields, "shutdown timed out");
       process.exit(forcedExitCode);
     }, this.#timeoutMs);
-    process.exit(await this.#stop((text) => (this.#waitsFor = text)));
+    const progress: StopProgress = {
+      waitFor: (text) => (this.#waitsFor = text),
+      remainingMs: () => Math.max(0, nowMs + this.#timeoutMs - performance.now()),
+    };
+    process.exit(await this.#stop(progress));
   }
 
   get #unfinished(): { waitsFor: string } {

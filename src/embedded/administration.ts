@@ -2,16 +2,21 @@
 import { TrubaError } from "../base/errors.ts";
 import { absolutePath, readPath } from "../base/files/user-path.ts";
 import { shown } from "../base/shown-value.ts";
+import { optionalMs } from "../client/duration.ts";
 import { optionsOf } from "../client/options.ts";
+import type { ArchiveWait } from "../node/archive/archive-wait.ts";
 import { BackupReader } from "../node/backup/backup-reader.ts";
 import type { BackupStream } from "../node/backup/online-backup.ts";
 import { saveBackup, wholeBackup } from "../node/backup/whole-backup.ts";
 import type { Administration } from "./embedded-truba.ts";
 
 /** The node in this process, or the owner of a shared directory. */
-interface Administered extends Pick<Administration, "listen" | "metrics"> {
+export interface Administered extends Pick<Administration, "listen" | "metrics"> {
   readonly backupStream: () => BackupStream;
   raiseLevel(without: readonly string[]): Promise<number>;
+  /** The default for {@link untilArchived}. */
+  readonly timeoutMs: number;
+  untilArchived(wait: ArchiveWait): Promise<void>;
 }
 
 export function administration(node: Administered): Administration {
@@ -31,6 +36,12 @@ export function administration(node: Administered): Administration {
         new BackupReader(),
       );
       return { bytes, partitions, documents };
+    },
+    async archived(options) {
+      const { signal, timeout } = optionsOf(options, { signal: true, timeout: true }, "archived");
+      const timeoutMs = optionalMs(timeout, "timeout") ?? node.timeoutMs;
+      signal?.throwIfAborted();
+      return node.untilArchived({ signal, timeoutMs });
     },
     async finishUpgrade(options) {
       const { without = [] } = optionsOf(options, { without: true }, "finishUpgrade");

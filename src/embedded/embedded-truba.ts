@@ -1,6 +1,7 @@
 /** The result of `open`: a database that can also serve other processes. */
 import { guardMethods } from "../base/surplus-arguments.ts";
-import type { ClientWorld } from "../client/caller.ts";
+import type { CallLimits, ClientWorld } from "../client/caller.ts";
+import type { Duration } from "../client/duration.ts";
 import type { Channel } from "../protocol/channel.ts";
 import { Truba, type TrubaOptions } from "../client/truba.ts";
 
@@ -50,10 +51,16 @@ export interface BackupResult {
   readonly documents: number;
 }
 
+/** Options of `archived`. */
+export interface ArchivedOptions extends CallLimits {
+  /** How long to wait. Default: the `timeout` of `open`. */
+  readonly timeout?: Duration | undefined;
+}
+
 /** What `open` adds to a client. */
 export interface Administration extends Pick<
   EmbeddedTruba,
-  "listen" | "metrics" | "finishUpgrade"
+  "listen" | "metrics" | "archived" | "finishUpgrade"
 > {
   backupStream(): AsyncIterable<Uint8Array>;
   backupFile(file: unknown): Promise<BackupResult>;
@@ -122,6 +129,22 @@ export class EmbeddedTruba extends Truba {
     // An accidentally `undefined` path must fail, instead of returning a stream that is never read.
     if (file.length === 0) return this.#administration.backupStream();
     return this.#administration.backupFile(file[0]);
+  }
+
+  /**
+   * Resolves once the archive has every write that was acknowledged before the call. Those writes
+   * then survive the loss of the disk. The upload starts at once, without waiting for `every`.
+   *
+   * Rejects with TrubaError NOTARCHIVED (the timeout has passed; the upload goes on), BADCONFIG (the
+   * database has no archive, or may not write to it), CLOSED or STOPPED. With `shared`, it rejects
+   * with UNKNOWNOUTCOME if the data directory was replaced meanwhile.
+   * @example
+   * await using shop = await open("./shop", { archive: "./shop-archive" });
+   * await shop.records().set("order:17", "paid");
+   * await shop.archived({ timeout: "10s" });
+   */
+  async archived(options?: ArchivedOptions): Promise<void> {
+    return this.#administration.archived(options);
   }
 
   /**

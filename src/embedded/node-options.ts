@@ -26,6 +26,7 @@ const embeddedSegmentBytes = 16_777_216;
 const openNames: NamesOf<MemoryOptions> = {
   shared: true,
   sessions: true,
+  archive: true,
   // `null` is rejected later, because the default log is not shared with other instances.
   log: "nullable",
   logSchema: true,

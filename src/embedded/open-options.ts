@@ -1,6 +1,7 @@
 /** The options of `open`. */
 import type { Clock } from "../base/time/clock.ts";
 import type { Logger } from "../base/logger.ts";
+import type { StoreCredentials } from "../base/objects/store-place.ts";
 import type { SessionSettings } from "../client/definitions.ts";
 import type { Duration } from "../client/duration.ts";
 import type { TrubaOptions } from "../client/truba.ts";
@@ -10,6 +11,45 @@ import type { LogConnection } from "./log-connection.ts";
 export interface SessionKind {
   readonly kind: string;
   readonly settings: SessionSettings;
+}
+
+/** The settings of a continuous backup. */
+export interface ArchiveOptions {
+  /** `s3://BUCKET/PREFIX`, or the path or `file:` URL of a directory on another disk. */
+  readonly url: string | URL;
+  /**
+   * The time between two uploads, 10 ms to 1 minute. A lost disk costs the writes of this time, plus
+   * one upload. Default 1 s.
+   */
+  readonly every?: Duration | undefined;
+  /** How far back any moment can be restored; at least 1 hour. Default 7 days. */
+  readonly keep?: Duration | undefined;
+  /**
+   * Restores an empty data directory from the archive, once the last writer has closed it or has
+   * been silent for 30 s. Use it only where one machine runs at a time. Default false.
+   */
+  readonly restore?: boolean | undefined;
+  /**
+   * Takes over an archive that another data directory has written, as after `truba restore`. It has
+   * no effect once this directory has written to the archive. Default false.
+   */
+  readonly claim?: boolean | undefined;
+  /**
+   * Accepts a store that ignores `If-None-Match`, and so cannot keep two writers apart. Excludes
+   * `restore`. Default false.
+   */
+  readonly singleWriter?: boolean | undefined;
+  /** The address of an S3-compatible store. Default: `AWS_ENDPOINT_URL`, or else AWS. */
+  readonly endpoint?: string | URL | undefined;
+  /** The bucket's region. Default: `AWS_REGION`. */
+  readonly region?: string | undefined;
+  /**
+   * Returns the keys for the bucket; the providers of the AWS SDK have this form. Default:
+   * `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY`.
+   */
+  readonly credentials?: (() => StoreCredentials | Promise<StoreCredentials>) | undefined;
+  /** A file in the format of `~/.aws/credentials`, instead of `credentials`. */
+  readonly credentialsFile?: string | URL | undefined;
 }
 
 /** Options of `open`. */
@@ -26,6 +66,13 @@ export interface OpenOptions extends TrubaOptions {
    * unchanged.
    */
   readonly sessions?: readonly SessionKind[];
+  /**
+   * Backs up the database continuously, to `s3://BUCKET/PREFIX` or a directory. A slow or absent
+   * store never stops writes. Not for a PostgreSQL log. Default: none.
+   *
+   * With `shared`, the owner writes the archive, so give the option to every process.
+   */
+  readonly archive?: string | URL | ArchiveOptions | undefined;
   /**
    * Where the log is stored: `"own"` for the data directory, or
    * `postgres://USER@HOST[,HOST]/DATABASE` or the connection options of `pg`. An explicit
@@ -55,7 +102,7 @@ export interface OpenOptions extends TrubaOptions {
    * drained. Default 256 MiB, or an eighth of a small disk.
    */
   readonly diskReserveBytes?: number;
-  /** How long to wait if the directory is locked, as in a rolling update. Default 0. */
+  /** How long to wait if the directory or its archive is in use, as in a rolling update. Default 0. */
   readonly waitForData?: Duration;
   /**
    * The memory in bytes for the request ids of the last ten minutes, 1 MiB to 64 GiB. When it is

@@ -14,12 +14,14 @@ import { textIn } from "../client/resp/resp-responses.ts";
 import { clientTimeoutMs } from "../client/truba.ts";
 import { SharedFolder } from "../node/shared-folder.ts";
 import type { RespReply } from "../protocol/resp/resp-reply.ts";
-import { administration } from "./administration.ts";
+import { type Administered, administration } from "./administration.ts";
+import { readArchiveOption } from "./archive-option.ts";
 import { consoleOf, respBackend } from "./console.ts";
 import { type Administration, EmbeddedTruba } from "./embedded-truba.ts";
 import { nodeLoggerOf, nodeOptionsOf } from "./node-options.ts";
 import type { OpenOptions } from "./open-options.ts";
 import { PortsRequest } from "./ports-request.ts";
+import { SharedArchiveWaits } from "./shared-archive-waits.ts";
 import { SharedChannel } from "./shared-channel.ts";
 import { SharedPorts } from "./shared-ports.ts";
 import { compareWithOwner, createKinds, type OwnerFacts, settingsOf } from "./shared-settings.ts";
@@ -32,8 +34,10 @@ export async function openShared(path: string, options: OpenOptions): Promise<Em
   // Invalid options must fail now, and not at a takeover.
   const log = nodeOptionsOf(options, environment).log?.database.name;
   const timeoutMs = clientTimeoutMs(options);
-  const waitMs = Math.max(timeoutMs, optionalMs(options.waitForData, "waitForData") ?? 0);
+  const waitForDataMs = optionalMs(options.waitForData, "waitForData") ?? 0;
   const directory = new SharedDirectory(path);
+  const archive = readArchiveOption(options, directory.path, clock);
+  const settings = settingsOf(options, archive);
   const ports = new SharedPorts(environment.logger);
   // Loaded now, so that a takeover is quick, and works after a deploy has replaced the files.
   const server = options.shared === true ? await import("../server/folder-port.ts") : undefined;
@@ -43,8 +47,8 @@ export async function openShared(path: string, options: OpenOptions): Promise<Em
       server.ownFolder({
         directory,
         environment,
-        options: nodeOptionsOf(options, environment),
-        settings: settingsOf(options),
+        options: { ...nodeOptionsOf(options, environment), archive },
+        settings,
         openPorts: (node) => ports.open(node),
         onPortsWanted: () => (ports.isWanted ? "listening" : "not listening"),
       }));
@@ -60,13 +64,16 @@ export async function openShared(path: string, options: OpenOptions): Promise<Em
   let channel: SharedChannel | undefined;
   hold.acquire();
   try {
-    await folder.open(waitMs);
+    await folder.open(Math.max(timeoutMs, waitForDataMs), waitForDataMs);
     channel = new SharedChannel(folder, world, timeoutMs);
     const caller = new Caller({ ...world, channel, timeoutMs });
     const owner = JSON.parse(textIn(await ask(caller, channel, ["TRUBA.OWNER"]))) as OwnerFacts;
-    compareWithOwner(caller, { options, log }, owner);
+    compareWithOwner(caller, { options, log, settings }, owner);
     await createKinds(caller, options.sessions ?? []);
-    const request = new PortsRequest({ ports, folder, caller, channel });
+    const writesArchive = own !== undefined && archive !== undefined;
+    const request = new PortsRequest({ ports, folder, caller, channel, writesArchive });
+    await request.send();
+    const waits = new SharedArchiveWaits({ caller, channel, hold, request });
     const listen: Administration["listen"] = async (given) => {
       if (folder.isClosed) throw channelClosed();
       if (own !== undefined) return ports.listen(given, () => request.send());
@@ -78,7 +85,7 @@ export async function openShared(path: string, options: OpenOptions): Promise<Em
       channel,
       { ...world, mountConsole },
       options,
-      ofOwner(caller, channel, listen),
+      ofOwner(caller, channel, { listen, timeoutMs, untilArchived: (wait) => waits.add(wait) }),
     );
   } catch (error) {
     await (channel ?? folder).close().finally(() => hold.end());
@@ -90,10 +97,10 @@ export async function openShared(path: string, options: OpenOptions): Promise<Em
 function ofOwner(
   caller: Caller,
   channel: SharedChannel,
-  listen: Administration["listen"],
+  own: Pick<Administered, "listen" | "timeoutMs" | "untilArchived">,
 ): Administration {
   return administration({
-    listen,
+    ...own,
     metrics: async () => textIn(await ask(caller, channel, ["TRUBA.METRICS"])),
     backupStream: () => channel.stream("TRUBA.BACKUP", []),
     async raiseLevel(without) {

@@ -12,12 +12,17 @@ import { SystemClock } from "../base/time/system-clock.ts";
 import { SystemRandom } from "../base/system-random.ts";
 import { refuseSurplus } from "../base/surplus-arguments.ts";
 import { optionalMs } from "../client/duration.ts";
+import { clientTimeoutMs } from "../client/truba.ts";
 import { kindOfClient } from "../machines/sessions/kinds.ts";
+import { ArchiveLocked } from "../node/archive/archive-errors.ts";
+import { untilArchived } from "../node/archive/archive-wait.ts";
 import { emergencyStop } from "../node/emergency-stop.ts";
 import { LocalChannel } from "../node/local-channel.ts";
 import { Node } from "../node/node.ts";
 import { warnOfUpgrade, finishUpgrade } from "../node/upgrade.ts";
+import { channelClosed } from "../protocol/channel.ts";
 import { administration } from "./administration.ts";
+import { readArchiveOption } from "./archive-option.ts";
 import { consoleOf } from "./console.ts";
 import { EmbeddedTruba } from "./embedded-truba.ts";
 import {
@@ -38,7 +43,8 @@ import { Ports } from "./ports.ts";
  *
  * Rejects with TrubaError DATALOCKED (the directory is in use and not shared), DATADAMAGED or
  * DATAVERSION (unreadable data), BADCONFIG (invalid options), NOQUORUM (PostgreSQL is
- * unreachable), or NOCONNECTION (`shared: "client"` found no owner).
+ * unreachable), or NOCONNECTION (`shared: "client"` found no owner). An empty directory also gets
+ * DATALOCKED if its archive is in use, and NOCONNECTION if the store does not answer.
  * @example await using db = await open("./data");
  */
 export function open(directory: string | URL, options?: OpenOptions): Promise<EmbeddedTruba>;
@@ -82,6 +88,7 @@ async function openExclusive(
       {
         ...nodeOptionsOf(options, { clock, logger }),
         dataDirectory: directory,
+        archive: readArchiveOption(options, directory, clock),
         waitForDataMs: optionalMs(options.waitForData, "waitForData"),
         kinds: options.sessions?.map(({ kind, settings }) => kindOfClient(kind, settings)),
       },
@@ -117,6 +124,20 @@ async function openExclusive(
         listen: (given) => ports.listen(given),
         metrics: () => ports.metrics(),
         backupStream: () => node.backups.stream(),
+        timeoutMs: clientTimeoutMs(options),
+        async untilArchived(wait) {
+          const ended = (): Error | undefined =>
+            node.failure ? emergencyStop(node.failure) : stopping && channelClosed();
+          if (stopping !== undefined) throw ended();
+          hold?.acquire();
+          try {
+            await untilArchived(node.archive, clock, wait);
+          } catch (error) {
+            throw wait.signal?.aborted === true ? error : (ended() ?? error);
+          } finally {
+            hold?.release();
+          }
+        },
         async raiseLevel(without) {
           if (node.failure !== undefined) throw emergencyStop(node.failure);
           return finishUpgrade(node, without);
@@ -127,6 +148,7 @@ async function openExclusive(
     return truba;
   } catch (error) {
     hold?.end();
+    if (error instanceof ArchiveLocked) throw error;
     if (error instanceof TrubaError && error.code === "DATALOCKED")
       throw new TrubaError(
         "DATALOCKED",

@@ -1,6 +1,7 @@
 /**
  * Only the owner of a shared directory opens ports. So a process that has called `listen` asks each
  * owner: a command of the shell hands the directory over, and an application should listen itself.
+ * The shell writes no archive either, so a process that would do that asks too.
  */
 import { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
@@ -16,6 +17,7 @@ interface Parts {
   readonly folder: SharedFolder;
   readonly caller: Caller;
   readonly channel: SharedChannel;
+  readonly writesArchive: boolean;
 }
 
 const pollMs = 20;
@@ -41,15 +43,15 @@ export class PortsRequest {
   }
 
   async #maybeWarn(): Promise<void> {
-    const { caller, folder } = this.#parts;
-    if ((await this.#ask()) !== "not listening") return;
+    const { ports, caller, folder } = this.#parts;
+    if (!ports.isWanted || (await this.#ask()) !== "not listening") return;
     const text = `the ports of listen() are closed, because the owner of the data directory (${folder.directory.ownerText}) has not called it; call listen() in that process too, or give it { shared: "client" }`;
     caller.logger.warn({}, text);
   }
 
   async #ask(): Promise<PortsAnswer | undefined> {
-    const { ports, folder, caller, channel } = this.#parts;
-    if (!ports.isWanted || folder.isOwner || folder.isClosed) return undefined;
+    const { ports, folder, caller, channel, writesArchive } = this.#parts;
+    if (!(ports.isWanted || writesArchive) || folder.isOwner || folder.isClosed) return undefined;
     try {
       const reply = await caller.read((call) => channel.command(["TRUBA.WANTPORTS"], call));
       return textIn(reply) as PortsAnswer;

@@ -1,10 +1,16 @@
 /** Makes sure that it does not matter which process of a shared directory is its owner. */
 import { TrubaError } from "../base/errors.ts";
 import { maxLevel } from "../base/feature-level.ts";
+import { limits } from "../base/limits.ts";
 import { shown } from "../base/shown-value.ts";
+import { durationText } from "../base/time/duration.ts";
 import type { Caller } from "../client/caller.ts";
+import type { ArchiveOptions } from "../node/archive/archive-options.ts";
+import { placeOf } from "../node/archive/archive-place.ts";
 import { maxMemoryOf } from "./node-options.ts";
 import type { OpenOptions, SessionKind } from "./open-options.ts";
+
+type Settings = Readonly<Record<string, unknown>>;
 
 /** The reply of TRUBA.OWNER. */
 export interface OwnerFacts {
@@ -12,11 +18,11 @@ export interface OwnerFacts {
   /** The name of a log in PostgreSQL. */
   readonly log?: string | undefined;
   /** Absent if the owner is a command of the shell. */
-  readonly settings?: Readonly<Record<string, unknown>>;
+  readonly settings?: Settings;
 }
 
-/** The options that take effect only in the owner. */
-export function settingsOf(options: OpenOptions): Readonly<Record<string, unknown>> {
+/** The options that take effect only in the owner. They include no secret. */
+export function settingsOf(options: OpenOptions, archive: ArchiveOptions | undefined): Settings {
   const { segmentBytes, diskReserveBytes, requestIdsBytes, deadAfter, documents } = options;
   const maxMemory = maxMemoryOf(options);
   return {
@@ -26,13 +32,22 @@ export function settingsOf(options: OpenOptions): Readonly<Record<string, unknow
     maxMemory,
     deadAfter,
     documents: documents?.keep,
+    archive: archive && placeOf(archive.store),
+    "archive.every": archive && durationText(archive.everyMs ?? limits.archiveEveryMs),
+    "archive.keep": archive && durationText(archive.keepMs ?? limits.archiveKeepMs),
+    "archive.restore": archive && archive.restore === true,
+    "archive.singleWriter": archive && archive.singleWriter === true,
   };
 }
 
 /** Throws TrubaError BADCONFIG if this process could not take over, and warns of the rest. */
 export function compareWithOwner(
   { logger, channel }: Caller,
-  own: { readonly options: OpenOptions; readonly log: string | undefined },
+  own: {
+    readonly options: OpenOptions;
+    readonly log: string | undefined;
+    readonly settings: Settings;
+  },
   owner: OwnerFacts,
 ): void {
   const { options, log } = own;
@@ -42,9 +57,18 @@ export function compareWithOwner(
   if (partitions !== owner.partitions)
     throw new TrubaError("BADCONFIG", difference("partitions", partitions, owner.partitions));
   if (differs(log, owner.log)) throw new TrubaError("BADCONFIG", difference("log", log, owner.log));
-  for (const [name, value] of Object.entries(settingsOf(options)))
-    if (owner.settings !== undefined && differs(value, owner.settings[name]))
-      logger.warn({}, difference(name, value, owner.settings[name]));
+  const { archive, ...settings } = own.settings;
+  const { archive: written, ...others } = owner.settings ?? own.settings;
+  if (differs(archive, written)) {
+    const text = difference("archive", archive, written);
+    // Two archives would each get gaps. A rolling restart must be able to turn one on or off.
+    if (archive !== undefined && written !== undefined)
+      throw new TrubaError("BADCONFIG", `${text}. To change the archive, stop them all first`);
+    logger.warn({}, `${text}. Writes are not archived while a process without it is the owner`);
+  }
+  for (const [name, value] of Object.entries(settings))
+    if (differs(value, others[name]) && (archive === written || !name.startsWith("archive.")))
+      logger.warn({}, difference(name, value, others[name]));
   if ((channel.level ?? 1) < maxLevel)
     logger.warn(
       {},
@@ -53,8 +77,10 @@ export function compareWithOwner(
 }
 
 function difference(name: string, mine: unknown, theirs: unknown): string {
+  // Two long paths may differ only at their ends, which `shown` cuts off.
+  const show = name === "archive" ? JSON.stringify : shown;
   const [here, there] = [mine, theirs].map((value) =>
-    value === undefined ? "not set" : shown(value),
+    value === undefined ? "not set" : show(value),
   );
   return `${name} is ${here} here, but ${there} in the process that owns the data directory; give all processes the same options`;
 }

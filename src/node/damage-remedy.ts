@@ -1,16 +1,35 @@
 /** The next step after a start has found damage. docs/operations/runbook.md has the same steps. */
-import { moveAsideCommand, recoverCommand, advisesTrubaCommand } from "../base/advised-commands.ts";
+import {
+  moveAsideCommand,
+  recoverCommand,
+  advisesTrubaCommand,
+  runAdvice,
+  unusedSibling,
+} from "../base/advised-commands.ts";
+import type { Environment } from "../base/environment.ts";
 import { TrubaError, systemErrorCode } from "../base/errors.ts";
 import type { FileSystem } from "../base/files/file-system.ts";
+import { silentLogger } from "../base/logger.ts";
 import { isError } from "../base/realm.ts";
-import { readIdentity } from "./identity/identity.ts";
+import { shellWord } from "../base/shell-word.ts";
+import { ArchiveState, type StoredState } from "./archive/archive-state.ts";
+import { isConfirmed, readIdentity } from "./identity/identity.ts";
 
 /** Adds the remedy to damage or a read error that prevents a start, unless it has its own. */
-export function withDamageRemedy(error: unknown, files: FileSystem, directory: string): unknown {
+export function withDamageRemedy(
+  error: unknown,
+  environment: Environment,
+  directory: string,
+): unknown {
+  const { files } = environment;
   if (!isError(error) || advisesTrubaCommand(error.message)) return error;
   const isUnreadable = [error, error.cause].some((each) => systemErrorCode(each) === "EIO");
   const isDamage = error instanceof TrubaError && error.code === "DATADAMAGED";
   if (!isUnreadable && !isDamage) return error;
+  const archive = storedArchive(environment, directory);
+  // The steps below would send the operator to a directory that is sound, or empty.
+  if (error.message.includes("the archive ")) return error;
+  if (archive?.awaitsBase && !isConfirmed(files, directory)) return error;
   const rejoin = `In a cluster whose other members are ready, run "${moveAsideCommand(files, directory)}" and start again with --join`;
   const steps = [
     error.message,
@@ -18,6 +37,7 @@ export function withDamageRemedy(error: unknown, files: FileSystem, directory: s
       ? "Check the disk, and start again"
       : "If a file was moved, put it back and start again",
     ...(mayRejoin(files, directory) ? [rejoin] : []),
+    ...(archive && !archive.awaitsBase ? [restoreText(files, directory, archive.url)] : []),
     `Otherwise ${recoverText(files, directory)}`,
   ];
   const message = steps.join(". ");
@@ -33,6 +53,21 @@ export function damagedReplicaText(files: FileSystem, directory: string): string
 /** The command comes last, so that it can be copied up to the end of the line. */
 function recoverText(files: FileSystem, directory: string): string {
   return `see what can be saved with: ${recoverCommand(files, directory)}`;
+}
+
+function restoreText(files: FileSystem, directory: string, url: string): string {
+  const target = shellWord(unusedSibling(files, directory, "restored"));
+  const advice = runAdvice(`truba restore ${shellWord(url)} --data ${target}`);
+  return `To restore a single node from its archive, ${advice}, check the time that it prints, and start there once with --archive-claim (claim: true in the library)`;
+}
+
+function storedArchive(environment: Environment, directory: string): StoredState | undefined {
+  try {
+    const { current } = new ArchiveState({ ...environment, logger: silentLogger }, directory);
+    return current.url === "" ? undefined : current;
+  } catch {
+    return undefined;
+  }
 }
 
 /** Without its identity, a directory does not show whether it has peers. */

@@ -219,7 +219,7 @@ export class Node {
         if (!(error instanceof ReplicaDamage)) {
           options.log?.database.close();
           throw options.log === undefined
-            ? withDamageRemedy(error, environment.files, options.dataDirectory)
+            ? withDamageRemedy(error, environment, options.dataDirectory)
             : error;
         }
         // Retry without the damaged replica.

@@ -10,6 +10,7 @@ import type { Connection } from "../base/network/network.ts";
 import type { SharedDirectory } from "../base/ownership/shared-directory.ts";
 import { type Clock, delay } from "../base/time/clock.ts";
 import { channelClosed } from "../protocol/channel.ts";
+import { ArchiveLocked, ArchiveRefusal } from "./archive/archive-errors.ts";
 import type { Node } from "./node.ts";
 
 /** A node that listens on the socket. */
@@ -39,6 +40,7 @@ interface Gap {
   /** Why the last attempt to become the owner has failed. */
   error?: unknown;
   warning?: string;
+  restoringRecord?: string;
 }
 
 export class SharedFolder {
@@ -68,12 +70,25 @@ export class SharedFolder {
 
   /**
    * Resolves when the directory has an owner. Rejects with the errors of `Node.open`, or after
-   * `timeoutMs` with DATALOCKED, or with NOCONNECTION if this process is only a client.
+   * `timeoutMs` with DATALOCKED, or with NOCONNECTION if this process is only a client. It
+   * waits for as long as an owner restores, and up to `archiveMaxMs` for an archive that is in use.
    */
-  async open(timeoutMs: number): Promise<void> {
-    if (this.#parts.own !== undefined) this.directory.checkUser();
-    (await this.#reach(timeoutMs)).destroy();
-    this.#hasOpened = true;
+  async open(timeoutMs: number, archiveMaxMs = 0): Promise<void> {
+    const { clock, own } = this.#parts;
+    const endMs = clock.monotonicMs() + archiveMaxMs;
+    if (own !== undefined) this.directory.checkUser();
+    while (!this.#hasOpened) {
+      try {
+        (await this.#reach(timeoutMs)).destroy();
+        this.#hasOpened = true;
+      } catch (error) {
+        const leftMs = endMs - clock.monotonicMs();
+        if (!(error instanceof ArchiveLocked) || leftMs <= 0) throw error;
+        this.#maybeWarn(error);
+        await delay(clock, Math.min(leftMs, limits.sharedLockRetryMaxMs));
+        if (this.#gap !== undefined) this.#gap.nextLockMs = 0;
+      }
+    }
   }
 
   /** Implements `Network.connect`. It waits through a takeover, so requests need no back-off. */
@@ -127,7 +142,7 @@ export class SharedFolder {
 
   async #reach(maxMs: number): Promise<Connection> {
     const { directory, clock, own } = this.#parts;
-    const endMs = clock.monotonicMs() + maxMs;
+    let endMs = clock.monotonicMs() + maxMs;
     for (;;) {
       const connection = await directory.maybeConnect();
       if (connection !== undefined) {
@@ -151,10 +166,21 @@ export class SharedFolder {
           if (this.isOwner || nowMs < endMs) continue;
         } catch (error) {
           gap.error = error;
+          // Each attempt asks the store, and only an operator can change its answer.
+          if (error instanceof ArchiveRefusal) gap.nextLockMs = nowMs + limits.sharedRefusedRetryMs;
         }
       }
+      if (gap.error instanceof ArchiveLocked) throw gap.error;
       const isLocked = gap.error instanceof TrubaError && gap.error.code === "DATALOCKED";
       if (gap.error !== undefined && !isLocked) throw gap.error;
+      const record = directory.restoringRecord;
+      if (record !== undefined && record !== gap.restoringRecord && !this.#hasOpened) {
+        // Only a heartbeat extends the wait, since the owner may be dead or paused.
+        gap.restoringRecord = record;
+        endMs = nowMs + Math.max(maxMs, maxMs > 0 ? 3 * limits.ownerHeartbeatMs : 0);
+        this.#maybeWarn(restoring(directory));
+      }
+      if (nowMs >= endMs && record !== undefined) throw restoring(directory);
       if (nowMs >= endMs) throw isLocked ? notShared(directory, gap.error) : noOwner(directory);
       await delay(clock, Math.min(lockEveryMs / 5, endMs - nowMs));
     }
@@ -195,6 +221,11 @@ export class SharedFolder {
 function notShared(directory: SharedDirectory, locked: unknown): TrubaError {
   const text = `${errorText(locked)}, which does not share it, or is still starting; every process must open it with { shared: true }, or connect to the address of a server`;
   return new TrubaError("DATALOCKED", directory.unreachableText ?? text);
+}
+
+function restoring({ path, ownerText }: SharedDirectory): TrubaError {
+  const text = `the owner of data directory "${path}" (${ownerText}) has not finished taking over its archive`;
+  return new TrubaError("NOCONNECTION", text);
 }
 
 function noOwner({ path, unreachableText }: SharedDirectory): TrubaError {

@@ -8,7 +8,7 @@
  */
 import { existsSync, realpathSync } from "node:fs";
 import { homedir } from "node:os";
-import { resolve } from "node:path";
+import { basename, dirname, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { systemErrorCode } from "../errors.ts";
 import { isUrl } from "../realm.ts";
@@ -46,6 +46,16 @@ export function absolutePath(path: string): string {
   const [, start, rest = ""] = /^(.*\/\.\.)(\/.*)?$/.exec(path) ?? [];
   if (start === undefined || !existsSync(start)) return resolve(path);
   return resolve(realpathSync.native(start) + rest);
+}
+
+/** An absolute path without symbolic links, as far as it exists. */
+export function realPath(given: string): string {
+  const path = absolutePath(given);
+  try {
+    return realpathSync.native(path);
+  } catch {
+    return dirname(path) === path ? path : join(realPath(dirname(path)), basename(path));
+  }
 }
 
 /** Like `readPath`, but does not check whether the literal path exists. */

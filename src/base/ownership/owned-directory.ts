@@ -177,6 +177,11 @@ export class OwnedDirectory implements DirectoryLock {
     this.#parts.claim.beat({ address, directory: fs.realpathSync.native(this.path) });
   }
 
+  /** See `Owner.restoring`. */
+  noteRestoring(restoring: boolean): void {
+    if (this.isHeld) this.#parts.claim.beat({ restoring });
+  }
+
   async keepOwnerJson(): Promise<void> {
     const { claimant } = this.#parts;
     if (this.#ownerJson !== undefined) return;

@@ -11,7 +11,7 @@ import { type OptionValues, environmentNameOf, keyOf, optionNames } from "../con
 import { jsonLine, numberColumns, tableText } from "../output.ts";
 
 export function runConfigCheck(flags: { readonly config?: string; readonly json: boolean }): void {
-  const loaded = processConfiguration(flags);
+  const loaded = processConfiguration(flags, { isForNode: true });
   const { values, problems } = loaded;
   const ok = values !== undefined;
   if (flags.json) process.stdout.write(jsonLine({ ok, problems, ...effective(loaded) }));

@@ -4,7 +4,8 @@
  *     0   stopped by SIGTERM, SIGINT, SIGHUP or removal from the cluster; all writes are durable
  *     1   startup failed, or shutdown timed out
  *     2   the configuration was rejected by this node or by its cluster
- *     70  emergency stop: writes can no longer be made durable, or a bug was found
+ *     70  emergency stop: writes can no longer be made durable, another node has claimed the
+ *         archive, or a bug was found
  */
 import type { Environment } from "../../base/environment.ts";
 import { TrubaError, errorText } from "../../base/errors.ts";
@@ -36,6 +37,7 @@ import { processFacts } from "../../server/status/process-facts.ts";
 import { ServerContext } from "../../server/server-context.ts";
 import { documentUpgrades } from "../../server/websocket/document-upgrades.ts";
 import { Upgrades } from "../../server/websocket/upgrades.ts";
+import { archiveOptions } from "../config/archive-options.ts";
 import { advertisedHttp, clusterOptions, warnOfPlainPeers } from "../config/cluster-options.ts";
 import {
   type LoadedConfiguration,
@@ -51,7 +53,7 @@ import { type ReloadParts, reloadNode } from "../node-reload.ts";
 import { type OptionValues, environmentNameOf, keyOf } from "../config/options.ts";
 import { withAddressHint } from "../own-port.ts";
 import { processMemory } from "../process-memory.ts";
-import { StopSignals } from "../stop-signals.ts";
+import { type StopProgress, StopSignals } from "../stop-signals.ts";
 import { systemEnvironment } from "../system-environment.ts";
 import { WaitingNotice, httpAddressHint } from "../waiting-notice.ts";
 import { readyLine } from "./ready-line.ts";
@@ -80,7 +82,7 @@ interface ServingNode {
 }
 
 export async function runServe({ flags, unplaced, version }: ServeArguments): Promise<void> {
-  const loaded = processConfiguration(flags, unplaced);
+  const loaded = processConfiguration(flags, { unplaced, isForNode: true });
   const { values, sources } = loaded;
   if (values === undefined) return;
   const logger = createLogger(values.logLevel);
@@ -136,11 +138,13 @@ export async function runServe({ flags, unplaced, version }: ServeArguments): Pr
         finishMaxMs: (values.shutdownSeconds * 1_000) / 2 - 4_000,
         keepsDocuments: values.documentKeep === "disk",
       },
+      archive: archiveOptions(values, environment.clock, () => notice.showRestore(logger)),
       kinds: loaded.sections.sessions,
       documents: { historyDays: values.documentHistoryDays },
     });
+    await notice.endRestore();
     const load: ReloadParts["load"] = (files) =>
-      loadConfiguration({ flags, unplaced, environment: process.env, files });
+      loadConfiguration({ flags, unplaced, environment: process.env, files, isForNode: true });
     const parts = { node, environment, credentials, load, version, signals, httpModule };
     await serve({ ...parts, values: { ...values, http: notice.http } });
   } catch (error) {
@@ -230,7 +234,7 @@ async function serve(parts: ServeParts): Promise<void> {
     graceMs,
     failed: false,
   };
-  signals.setStopProcedure((waitFor) => stopGracefully(running, logger, waitFor));
+  signals.setStopProcedure((progress) => stopGracefully(running, logger, progress));
   node.peers.own.departure = {
     finishWork: () => finishWork(running),
     removed: () => signals.stop(),
@@ -264,7 +268,9 @@ async function serve(parts: ServeParts): Promise<void> {
     );
     const exitCode = isRefused ? badConfigurationExitCode : emergencyExitCode;
     // Pending HTTP responses can only be errors, so they are not awaited.
-    void port.stop().finally(() => process.exit(exitCode));
+    void Promise.allSettled([port.stop(), closeArchive(running)]).then(() =>
+      process.exit(exitCode),
+    );
   });
   const url = urlOf(httpAddress, loaded);
   const place = node.cluster.database?.name ?? values.data;
@@ -366,7 +372,7 @@ function warnOfExposure(
 async function stopGracefully(
   running: ServingNode,
   logger: Logger,
-  waitFor: (text: string) => void,
+  { waitFor, remainingMs }: StopProgress,
 ): Promise<number> {
   const { node, clock, port, http, links, graceMs } = running;
   try {
@@ -392,7 +398,9 @@ async function stopGracefully(
     await Promise.all([http?.close(), node.drain()]);
     waitFor("clients to read their replies");
     await port.stop();
-    waitFor("the disk");
+    waitFor(node.archive === undefined ? "the disk" : "the disk and the archive");
+    // The archive may overrun its time by a quarter, and must then still report what remains.
+    if (node.archive !== undefined) node.archive.closeMaxMs = remainingMs() * 0.7;
     await node.stop();
     logger.info({}, "stopped");
     return running.failed ? emergencyExitCode : 0;
@@ -400,6 +408,12 @@ async function stopGracefully(
     logger.error({ error: errorText(error) }, "shutdown failed");
     return emergencyExitCode;
   }
+}
+
+/** After a failure, the last writes may never be readable again. The disk may also hang. */
+async function closeArchive({ node, clock }: ServingNode): Promise<void> {
+  if (node.archive === undefined) return;
+  await Promise.race([node.stop(), delayInTicks(clock, limits.archiveCloseMaxMs)]);
 }
 
 async function finishWork({ node, deliveries, graceMs }: ServingNode): Promise<void> {

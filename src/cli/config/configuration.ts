@@ -11,6 +11,7 @@ import { addressText } from "../../base/network/addresses.ts";
 import { readPostgresAddress } from "../../postgres/address.ts";
 import type { PostgresOptions } from "../../postgres/primary.ts";
 import { isLoopback } from "../../server/access.ts";
+import { archiveProblems } from "./archive-options.ts";
 import {
   type ConfigurationFiles,
   type FileNode,
@@ -72,6 +73,8 @@ export interface ConfigurationSources {
   readonly unplaced?: readonly string[];
   readonly environment: Readonly<Record<string, string | undefined>>;
   readonly files: ConfigurationFiles;
+  /** Whether a node is to run with it. Other commands may take the archive from an argument. */
+  readonly isForNode?: boolean;
 }
 
 export interface LoadedConfiguration {
@@ -96,10 +99,10 @@ export interface LoadedConfiguration {
 /** Loads this process's configuration. If it has problems, prints them and sets the exit code. */
 export function processConfiguration(
   flags: ConfigurationSources["flags"],
-  unplaced: readonly string[] = [],
+  rest: Pick<ConfigurationSources, "unplaced" | "isForNode"> = {},
 ): LoadedConfiguration {
   const files = systemConfigurationFiles;
-  const loaded = loadConfiguration({ flags, unplaced, environment: process.env, files });
+  const loaded = loadConfiguration({ ...rest, flags, environment: process.env, files });
   if (loaded.values !== undefined) return loaded;
   process.exitCode = badConfigurationExitCode;
   // With `--json`, the problems are part of the command's output instead.
@@ -124,6 +127,8 @@ export function loadConfiguration(given: ConfigurationSources): LoadedConfigurat
   for (const [name, text] of flags) layers.set(name, text, `--${keyOf(name)}`);
   layers.problems.push(...unknownArgumentProblems(given.unplaced ?? []));
   checkExposure(layers, sections);
+  if (given.isForNode === true && layers.isValid("archive"))
+    layers.problems.push(...archiveProblems(layers.all(), layers.sources));
   return {
     sections,
     tls: loadTls(layers, files),

@@ -5,7 +5,7 @@
  * `replicationFactor` is the flag `--replication-factor`, the variable `TRUBA_REPLICATION_FACTOR`
  * and the file key `replication-factor`. Every source gives text, which the option's kind parses.
  */
-import { unitsMs } from "../../base/time/duration.ts";
+import { durationText, unitsMs } from "../../base/time/duration.ts";
 import { limits } from "../../base/limits.ts";
 import { defaultSchema } from "../../postgres/address.ts";
 import {
@@ -21,6 +21,7 @@ import {
   path,
   peerAddresses,
   schemaName,
+  storeSetting,
   size,
   trueOrFalse,
   type ValueKind,
@@ -77,6 +78,67 @@ const table = {
     ...trueOrFalse(),
     default: "false",
     help: "trust that PostgreSQL commits are durable even though fsync or full_page_writes is off",
+    advanced: true,
+  },
+  archive: {
+    ...storeSetting("s3://BUCKET/PREFIX or a directory"),
+    argument: "URL",
+    help: "back up continuously to s3://BUCKET/PREFIX or a directory; a cluster uploads timed backups",
+  },
+  archiveRestore: {
+    ...trueOrFalse(),
+    default: "false",
+    help: "restore an empty data directory from the archive; only for platforms that run one instance at a time",
+  },
+  archiveEvery: {
+    ...duration({ minMs: limits.archiveEveryMinMs, maxMs: limits.archiveEveryMaxMs }),
+    argument: "SECONDS",
+    default: durationText(limits.archiveEveryMs),
+    help: "time between two uploads of the log to the archive",
+    advanced: true,
+  },
+  archiveKeep: {
+    ...duration({ minMs: limits.archiveKeepMinMs, maxMs: limits.archiveKeepMaxMs }),
+    argument: "DURATION",
+    default: durationText(limits.archiveKeepMs),
+    help: "how far back the archive can be restored",
+    advanced: true,
+  },
+  archiveBackupEvery: {
+    ...duration({ minMs: 1_000, maxMs: 365 * unitsMs.d }),
+    argument: "DURATION",
+    default: durationText(limits.archiveBackupEveryMs),
+    help: "in a cluster: time between two backups to the archive",
+    advanced: true,
+  },
+  archiveClaim: {
+    ...trueOrFalse(),
+    default: "false",
+    help: "take over an archive that another data directory has written, as after truba restore",
+    advanced: true,
+  },
+  archiveSingleWriter: {
+    ...trueOrFalse(),
+    default: "false",
+    help: "accept a store that ignores If-None-Match, because only this node writes to the archive",
+    advanced: true,
+  },
+  archiveEndpoint: {
+    ...storeSetting("a URL that begins with http:// or https://"),
+    argument: "URL",
+    help: "address of the archive's S3-compatible store; defaults to AWS_ENDPOINT_URL, or else to AWS",
+    advanced: true,
+  },
+  archiveRegion: {
+    ...machineName(),
+    argument: "NAME",
+    help: "region of the archive's bucket; defaults to AWS_REGION",
+    advanced: true,
+  },
+  archiveCredentialsFile: {
+    ...path(),
+    argument: "FILE",
+    help: "file with the keys for the archive's bucket, in the format of ~/.aws/credentials; defaults to AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY",
     advanced: true,
   },
   waitForData: {

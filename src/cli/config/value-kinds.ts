@@ -221,6 +221,11 @@ export function logAddress(): ValueKind<string> {
   return { ...checked, named: true, hidden: true };
 }
 
+/** The store checks these itself. An empty variable must not turn a backup off, or redirect it. */
+export function storeSetting(range: string): ValueKind<string> {
+  return { ...kind(range, (given) => given || undefined), named: true };
+}
+
 export function schemaName(): ValueKind<string> {
   return checkedText("the name of a schema", (text) => {
     const name = readSchemaName(text);

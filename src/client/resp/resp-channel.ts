@@ -192,6 +192,24 @@ export class RespChannel implements Channel {
     words: readonly (string | Uint8Array)[],
     signal?: AbortSignal,
   ): AsyncGenerator<Buffer, void, void> {
+    for await (const reply of this.#askBeside([command, "BEGIN", ...words], signal)) {
+      if (!isBytes(reply)) return;
+      yield reply;
+    }
+  }
+
+  /** Like {@link stream}, for one command that waits at the node and would delay later replies. */
+  async waitBeside(words: readonly [string, ...string[]], signal: AbortSignal): Promise<void> {
+    const replies = this.#askBeside(words, signal);
+    await replies.next();
+    await replies.return();
+  }
+
+  /** Yields the reply to `words`, and then those to the command's NEXT. */
+  async *#askBeside(
+    [command, ...words]: readonly [string, ...(string | Uint8Array)[]],
+    signal: AbortSignal | undefined,
+  ): AsyncGenerator<RespReply, void, void> {
     const first = await new Promise<RespLink>((send, refuse) =>
       this.#later({ endMs: this.#endMs(undefined), send, refuse }),
     );
@@ -201,13 +219,12 @@ export class RespChannel implements Channel {
     onAbort(signal, abort);
     try {
       if (this.#closed) throw channelClosed();
-      for (let asked = ["BEGIN", ...words]; ; asked = ["NEXT"]) {
+      for (let asked = words; ; asked = ["NEXT"]) {
         signal?.throwIfAborted();
         const reply = await link.ask([command, ...asked]);
         if (reply instanceof RespError) throw errorIn(reply);
         if (reply === undefined)
           throw new TrubaError("UNKNOWNOUTCOME", "the connection ended before the response");
-        if (!isBytes(reply)) return;
         yield reply;
       }
     } finally {

@@ -1,6 +1,7 @@
 /** The table of all RESP commands. */
 import { tableVerbs } from "../../protocol/verbs/verbs.ts";
 import type { Command } from "./command.ts";
+import { archivedCommand } from "./commands/archived.ts";
 import { backupCommand } from "./commands/backup.ts";
 import { clientCommand } from "./commands/client.ts";
 import { clusterCommand } from "./commands/cluster.ts";
@@ -53,6 +54,7 @@ export function commandTable(): readonly Command[] {
     placementCommand,
     ...memberCommands,
     backupCommand,
+    archivedCommand,
     consoleCommand,
     finishUpgradeCommand,
     reloadCommand,

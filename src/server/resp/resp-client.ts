@@ -45,6 +45,8 @@ export interface RespClient extends ClientConnection {
   answerExclusively(work: () => Promise<WriteReply>): void;
   /** Aborted when the connection closes. */
   readonly gone: AbortSignal;
+  /** Also aborted at the end of input, which is all that a node sees of most closes. */
+  readonly ended: AbortSignal;
   /** Replies OK and closes. Held work is released without counting as a delivery. */
   quit(): void;
   /** Announces that the client reclaims its work. Returns false if it has taken work already. */

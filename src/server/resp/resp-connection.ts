@@ -26,6 +26,7 @@ export class RespConnection extends ClientConnection implements RespClient {
   readonly #runner: RequestRunner;
   #owner: Owner | undefined;
   #gone: AbortController | undefined;
+  #ended: AbortController | undefined;
   #hasQuit = false;
   #reclaims = false;
   /** The number of unfinished {@link answerInTurn} requests. */
@@ -58,6 +59,11 @@ export class RespConnection extends ClientConnection implements RespClient {
     return this.#gone.signal;
   }
 
+  get ended(): AbortSignal {
+    this.#ended ??= new AbortController();
+    return this.#ended.signal;
+  }
+
   /** An open transaction counts as an incomplete request. */
   override get hasPartialRequest(): boolean {
     return super.hasPartialRequest || this.transactions.heldBytes > 0;
@@ -80,6 +86,7 @@ export class RespConnection extends ClientConnection implements RespClient {
     this.subscriptions.closeAll();
     super.inputEnded();
     this.#runner.log.inputEnded();
+    this.#ended?.abort();
   }
 
   override connectionClosed(): void {
@@ -88,6 +95,7 @@ export class RespConnection extends ClientConnection implements RespClient {
     this.#runner.log.giveUp();
     this.subscriptions.closeAll();
     this.#gone?.abort();
+    this.#ended?.abort();
     if (this.#owner === undefined) return;
     const { node, isStopping } = this.context;
     if (isStopping && !this.#hasQuit) node.requests.owners.expectReconnect(this.#owner);

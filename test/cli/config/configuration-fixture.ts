@@ -31,7 +31,7 @@ export function load({
   others = {},
 }: Given): LoadedConfiguration {
   const files = filesOf(file === undefined ? others : { "truba.yaml": file, ...others });
-  return loadConfiguration({ flags, unplaced, environment, files });
+  return loadConfiguration({ flags, unplaced, environment, files, isForNode: true });
 }
 
 /** Returns each problem in its printed form. */
