@@ -110,6 +110,12 @@ export class NameTree {
     if (node.kind === "file") node.path = to;
   }
 
+  removeDirectory(path: string): void {
+    if (this.directory(path, "rmdir").entries.size > 0)
+      throw new DiskError("ENOTEMPTY", "rmdir", path);
+    this.#change({ kind: "unlink", path, removed: this.#place(path, "rmdir"), added: undefined });
+  }
+
   unlink(path: string): void {
     this.file(path, "unlink");
     const removed = this.#place(path, "unlink");

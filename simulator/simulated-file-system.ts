@@ -140,6 +140,10 @@ export class SimulatedFileSystem implements FileSystem {
     await this.#later(operation, () => this.#run(operation, () => this.#tree.unlink(path)));
   }
 
+  removeDirectorySync(path: string): void {
+    this.#run({ kind: "unlink", path }, () => this.#tree.removeDirectory(path));
+  }
+
   syncDirectorySync(path: string): void {
     const operation: Operation = { kind: "syncDirectory", path };
     this.#elapse(operation);

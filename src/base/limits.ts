@@ -908,6 +908,20 @@ export const limits = {
   archiveStatePiecesCount: 500,
   /** How many objects are deleted at once. */
   archiveDeletesCount: 4,
+  /** How many objects a restore fetches at once. */
+  archiveFetchesCount: 16,
+  /** It fetches fewer if they would exceed this size together. */
+  archiveFetchBytes: 25_165_824,
+  /** A replay reads and writes its values in pages of this size. */
+  archiveSpoolPageBytes: 65_536,
+  /** A replay checkpoints a partition after entries of this size. */
+  archiveReplayCheckpointBytes: 67_108_864,
+  /** It checkpoints a document after transactions of this size. */
+  archiveReplayTailBytes: 2_097_152,
+  /** It checkpoints all documents after journal entries of this size. */
+  archiveReplayJournalBytes: 33_554_432,
+  /** How many damaged objects `backup verify` names. */
+  archiveDamageShownMaxCount: 100,
 
   // Cluster
   /** Maximum partitions per cluster. Only a restore can change a cluster's partition count. */

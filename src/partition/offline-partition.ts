@@ -79,6 +79,11 @@ export class OfflinePartition {
     this.#apply = new BatchApplier(shared);
   }
 
+  /** The digest that a running replica has at the same position. */
+  get digest(): number {
+    return this.#apply.digest;
+  }
+
   /** Applies the next entry. Throws TrubaError DATADAMAGED or DATAVERSION. */
   async apply(entry: LogEntry): Promise<void> {
     await this.#apply.prepare(entry);

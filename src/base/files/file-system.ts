@@ -23,6 +23,8 @@ export interface FileSystem {
   unlinkSync(path: string): void;
   /** Like `unlinkSync`, but off the event loop: freeing a large file takes milliseconds. */
   unlink(path: string): Promise<void>;
+  /** The directory must be empty. */
+  removeDirectorySync(path: string): void;
   syncDirectorySync(path: string): void;
   syncDirectory(path: string): Promise<void>;
   /** Free bytes available to an unprivileged process on the disk that holds `path`. */

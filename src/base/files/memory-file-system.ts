@@ -71,6 +71,11 @@ export class MemoryFileSystem implements FileSystem {
     this.unlinkSync(path);
   }
 
+  removeDirectorySync(path: string): void {
+    if (this.listSync(path).length > 0) throw systemError("ENOTEMPTY", path);
+    this.#directories.delete(path);
+  }
+
   syncDirectorySync(path: string): void {
     this.#mustBeDirectory(path);
   }

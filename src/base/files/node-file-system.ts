@@ -128,6 +128,11 @@ export class NodeFileSystem implements FileSystem {
     await retryWhileBusy(() => fs.promises.unlink(path), this.#platform);
   }
 
+  removeDirectorySync(path: string): void {
+    this.lockOf(path)?.check();
+    retryWhileBusySync(() => fs.rmdirSync(path), this.#platform);
+  }
+
   syncDirectorySync(path: string): void {
     // Windows cannot sync a directory; NTFS journals directory changes automatically.
     if (this.#platform === "win32") return;

@@ -46,7 +46,10 @@ export class OverlayFileSystem implements FileSystem {
   }
 
   listSync(directory: string): string[] {
-    const isNew = this.#changed.get(directory) === "directory";
+    const found = this.#changed.get(directory);
+    const isNew = found === "directory";
+    if (!isNew && this.#changed.has(directory))
+      throw systemError(found === undefined ? "ENOENT" : "ENOTDIR", directory);
     const names = new Set(isNew ? [] : this.#lower.listSync(directory));
     for (const [path, entry] of this.#changed) {
       if (path !== `${directory}/${basename(path)}`) continue;
@@ -82,6 +85,11 @@ export class OverlayFileSystem implements FileSystem {
 
   async unlink(path: string): Promise<void> {
     this.unlinkSync(path);
+  }
+
+  removeDirectorySync(path: string): void {
+    if (this.listSync(path).length > 0) throw systemError("ENOTEMPTY", path);
+    this.#changed.set(path, undefined);
   }
 
   syncDirectorySync(): void {}

@@ -41,7 +41,11 @@ export interface CheckpointSubject {
 /** Captures the document now, waits for its commit, writes the files, then frees memory. */
 export async function makeCheckpoint(
   document: CheckpointSubject,
-  host: { clock: Clock; journal: Journal; historyDays?: number | undefined },
+  host: {
+    clock: Clock;
+    journal: Pick<Journal, "next" | "whenDurable">;
+    historyDays?: number | undefined;
+  },
 ): Promise<void> {
   const { clock, journal, historyDays: days } = host;
   const { replica, store, tail, unplaced, index, name } = document;

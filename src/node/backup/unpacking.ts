@@ -10,6 +10,7 @@ import { type ContentCounts, countContents } from "../../partition/manifest-stat
 import { OfflinePartition } from "../../partition/offline-partition.ts";
 import { CheckpointStore } from "../../state/checkpoint-store.ts";
 import { makeDirectoryDurably } from "../../state/store-directory.ts";
+import type { PartitionValues } from "../../values/partition-values.ts";
 import { inPartition } from "../../values/reference.ts";
 import { type StreamedValue, decodeBlock } from "../../values/value-block.ts";
 import { partitionDirectory } from "../replicas/partition-directory.ts";
@@ -46,6 +47,11 @@ export interface UnpackOptions extends BackupInput {
   ownersOf?(parent: number, slot: RowSlot): readonly number[];
   /** Receives the verified values that follow a partition, each addressed to one of its owners. */
   values?(values: readonly StreamedValue[]): Promise<void>;
+  /**
+   * Set if the old cluster's entries are to follow. Documents then stay as they were exported, and
+   * the caller must close the store of each partition that it has received.
+   */
+  readonly replay?: { valuesOf(partition: number): PartitionValues };
 }
 
 export interface Unpacked extends BackupSummary {
@@ -147,7 +153,8 @@ async function partitionWriter(
   await receiver.begin(manifest);
   const load = async (): Promise<LoadedPartition> => {
     await store.adopt(await receiver.finish());
-    const partition = new OfflinePartition(environment, { id, partitions, store });
+    const source = unpacking.replay && { values: unpacking.replay.valuesOf(id) };
+    const partition = new OfflinePartition(environment, { id, partitions, store, ...source });
     await partition.checkpointer.load();
     if (partition.moment.position < 1)
       throw new TrubaError("DATADAMAGED", "its checkpoint has no log position");
@@ -171,11 +178,13 @@ async function partitionWriter(
       return values.take(streamed);
     },
     async finish() {
-      const { partition, values } = loaded ?? (await load());
+      const { partition, values } = (loaded ??= await load());
       await values.end();
       lacking.flush(partition);
     },
-    close: () => store.close(),
+    async close() {
+      if (unpacking.replay === undefined || loaded === undefined) await store.close();
+    },
   };
 }
 
@@ -206,14 +215,15 @@ function documentWriter(
     },
     async finish() {
       await complete();
-      await restoreDocument(name, { ...environment, directory });
+      if (unpacking.replay === undefined)
+        await restoreDocument(name, { ...environment, directory });
     },
     close,
   };
 }
 
 /** Whether to report the error as damage. Altered data with valid checksums can cause any error. */
-function indicatesDamage(error: unknown): boolean {
+export function indicatesDamage(error: unknown): boolean {
   if (error instanceof TrubaError) return !["DATAVERSION", "BADVALUE"].includes(error.code);
   return !/^E[A-Z]+$/.test(systemErrorCode(error) ?? "");
 }

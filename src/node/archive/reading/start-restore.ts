@@ -1,11 +1,84 @@
 /** Restores the newest state of an archive into the empty directory of a starting node. */
 import type { Environment } from "../../../base/environment.ts";
-import { TrubaError } from "../../../base/errors.ts";
+import { TrubaError, errorText } from "../../../base/errors.ts";
+import type { FileSystem } from "../../../base/files/file-system.ts";
+import { removeTree } from "../../../base/files/remove-tree.ts";
 import type { ObjectStore } from "../../../base/objects/object-store.ts";
+import { shellWord } from "../../../base/shell-word.ts";
+import { nameOfDirectory } from "../../../documents/document-name.ts";
+import { damageWarnings } from "../../backup/backup-reader.ts";
+import { spoolName } from "../../backup/inbox-pages.ts";
+import { lackingLines } from "../../backup/lacking-items.ts";
+import { isConfirmed, restoringName } from "../../identity/identity.ts";
+import { timeText } from "../archive-errors.ts";
+import { restoreArchive } from "./archive-restore.ts";
+import { Unrestorable, atFlag } from "./restore-point.ts";
+import { markUnfinished, scratchName } from "./scratch-space.ts";
 
+const progressEveryMs = 5_000;
+
+/** The directory must be locked, and have no `node.json`. Rejects like `restoreArchive`. */
 export async function restoreAtStart(
-  _: Environment,
-  { store }: { readonly store: ObjectStore; readonly directory: string },
+  environment: Environment,
+  { store, directory }: { readonly store: ObjectStore; readonly directory: string },
 ): Promise<void> {
-  throw new TrubaError("NOTSUPPORTED", `${store.name} cannot be restored at a start yet`);
+  const { files, clock, logger } = environment;
+  const url = store.name;
+  let loggedMs = clock.monotonicMs();
+  const onProgress = (share: number): void => {
+    if (clock.monotonicMs() - loggedMs < progressEveryMs) return;
+    loggedMs = clock.monotonicMs();
+    logger.info({ url, percent: Math.min(100, Math.floor(100 * share)) }, "restoring the archive");
+  };
+  logger.info({ url, directory }, "the data directory is empty; restoring the archive");
+  // The mark comes first: a log without any identity would look like a lost `node.json`.
+  markUnfinished(files, directory);
+  removeLeftovers(files, directory);
+  try {
+    const restored = await restoreArchive(environment, { store, directory, onProgress });
+    for (const text of [
+      ...restored.warnings,
+      ...damageWarnings(restored),
+      ...lackingLines(restored.lacking),
+    ])
+      logger.warn({ url }, text);
+    logger.info(
+      { url, bytes: restored.bytes },
+      `restored the archive as of ${timeText(restored.restoredAtMs)}`,
+    );
+  } catch (error) {
+    undo(environment, directory);
+    if (!(error instanceof Unrestorable) || error.goodMs === undefined) throw error;
+    const command = `truba restore ${shellWord(url)} --data ${shellWord(directory)} ${atFlag(error.goodMs)}`;
+    const text = `${error.message}. To give up the later writes, run "${command}", and start once with --archive-claim (claim: true in the library)`;
+    throw new TrubaError("DATADAMAGED", text);
+  }
+}
+
+function undo({ files, logger }: Environment, directory: string): void {
+  try {
+    if (isConfirmed(files, directory)) return;
+    removeLeftovers(files, directory);
+    files.unlinkSync(`${directory}/${restoringName}`);
+  } catch (error) {
+    logger.warn(
+      { directory, error: errorText(error) },
+      "the files of the failed restore stay until the next start",
+    );
+  }
+}
+
+/** Durably removes what an interrupted restore or first start has written, except for the mark. */
+function removeLeftovers(files: FileSystem, directory: string): void {
+  for (const name of [scratchName, "partitions", "wal", spoolName, "node.json.new"])
+    removeTree(files, `${directory}/${name}`);
+  const documents = `${directory}/documents`;
+  // A folder of this name may also hold files of the user.
+  if (files.existsSync(documents)) {
+    for (const name of files.listSync(documents))
+      if (nameOfDirectory(name) !== undefined) removeTree(files, `${documents}/${name}`);
+    if (files.listSync(documents).length === 0) removeTree(files, documents);
+    else files.syncDirectorySync(documents);
+  }
+  files.syncDirectorySync(directory);
 }
