@@ -34,9 +34,11 @@ export class ArchiveLocked extends TrubaError {
 }
 
 export function notEmpty({ url, directory }: Places, last: PieceHeader): ArchiveRefusal {
+  const mayRun = last.kind !== "closed" && !last.promisesAlive;
+  const further = mayRun ? `, and this once also with ${claimOption}, if its writer is gone` : "";
   const remedy =
     last.served > 0
-      ? "To restore it, start with --archive-restore (restore: true in the library)"
+      ? `To restore it, start with --archive-restore (restore: true in the library)${further}`
       : `If that node is gone, start once with ${claimOption}`;
   const contents = last.served > 0 ? "has data up to" : "was claimed by another node at";
   return new ArchiveRefusal(

@@ -43,7 +43,7 @@ export class ArchiveState {
     const { files, logger } = environment;
     this.#environment = environment;
     this.#path = `${directory}/${stateName}`;
-    if (!files.existsSync(this.#path)) return;
+    if (!this.exists) return;
     const handle = files.openSync(this.#path, "read");
     try {
       const bytes = Buffer.alloc(handle.sizeSync());
@@ -60,6 +60,10 @@ export class ArchiveState {
 
   get current(): StoredState {
     return this.#current;
+  }
+
+  get exists(): boolean {
+    return this.#environment.files.existsSync(this.#path);
   }
 
   hasWrittenTo(url: string): boolean {

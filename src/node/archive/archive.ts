@@ -21,7 +21,7 @@ type Mode =
   | { readonly name: "off"; readonly backlog: Backlog }
   | { readonly name: "continuous"; readonly backlog: Backlog; readonly shipper: Shipper }
   | { readonly name: "timed"; readonly backups: TimedBackups }
-  /** A member without the option. */
+  /** Without the option: a member, or a node whose state an operator has deleted. */
   | { readonly name: "none" };
 
 export class Archive {
@@ -91,6 +91,10 @@ export class Archive {
 
   /** Called every second. */
   tick(): void {
+    if (this.#mode.name === "off" && !this.#opened.state.exists) {
+      this.#node.wal.holdFrom(Infinity);
+      this.#mode = { name: "none" };
+    }
     this.turnEnded();
     if (this.#mode.name === "continuous") this.#mode.shipper.wake();
     if (this.#mode.name === "timed") this.#mode.backups.tick();
@@ -113,7 +117,9 @@ export class Archive {
   async archived(signal?: AbortSignal): Promise<void> {
     const mode = this.#mode;
     if (mode.name === "continuous") return mode.shipper.archived(signal);
-    throw mode.name === "off" ? new TrubaError("BADCONFIG", this.#offText) : onlyTimed();
+    if (mode.name === "timed") throw onlyTimed();
+    const text = mode.name === "off" ? this.#offText : "the node has no archive";
+    throw new TrubaError("BADCONFIG", text);
   }
 
   get report(): ArchiveReport | undefined {
