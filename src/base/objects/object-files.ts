@@ -12,7 +12,7 @@
 import { randomUUID } from "node:crypto";
 import { promises as fs } from "node:fs";
 import { dirname, join } from "node:path";
-import { TrubaError, systemErrorCode } from "../errors.ts";
+import { TrubaError, systemError, systemErrorCode } from "../errors.ts";
 import { retryWhileBusy } from "../files/busy-file.ts";
 import { privateModes } from "../files/file-system.ts";
 import { NodeFileSystem } from "../files/node-file-system.ts";
@@ -143,9 +143,9 @@ export class ObjectFiles {
 
   async #makeDirectory(path: string): Promise<void> {
     const parent = dirname(path);
-    if (!(await exists(path))) {
+    if (!(await hasDirectory(path))) {
       this.#durable.delete(path);
-      if (parent !== path && !(await exists(parent))) await this.#makeDirectory(parent);
+      if (parent !== path && !(await hasDirectory(parent))) await this.#makeDirectory(parent);
       await fs.mkdir(path, privateModes.directory).catch((error: unknown) => {
         if (systemErrorCode(error) !== "EEXIST") throw error;
       });
@@ -170,6 +170,13 @@ async function writeSynced(path: string, bytes: Buffer): Promise<void> {
 /** What cannot be removed now is left to a sweep. */
 function removeDraft(path: string): Promise<void> {
   return fs.rm(path, { recursive: true, force: true }).catch(() => {});
+}
+
+/** Throws if a file is there. Windows would only report that the paths below it are missing. */
+async function hasDirectory(path: string): Promise<boolean> {
+  const found = await fs.stat(path).catch(unlessMissing);
+  if (found?.isDirectory() === false) throw systemError("ENOTDIR", path);
+  return found !== undefined;
 }
 
 async function exists(path: string): Promise<boolean> {

@@ -2,14 +2,15 @@
  * A store in an S3 bucket. Only S3's own answer counts as "stored", "missing" or "empty": at a wrong
  * endpoint, a web server also answers 200 or 404, and a node would start without its data.
  */
-import { TrubaError } from "../errors.ts";
-import type { Clock } from "../time/clock.ts";
+import { createHash, getFips } from "node:crypto";
+import { type Clock, nextTurn } from "../time/clock.ts";
 import { HttpClient } from "./http-client.ts";
-import { type ListOptions, type ObjectStore, isObjectName } from "./object-store.ts";
+import type { ListOptions, ObjectStore } from "./object-store.ts";
 import { type S3Address, uriEncode } from "./s3-address.ts";
 import { type S3Action, type S3Answer, answerError, requestError } from "./s3-errors.ts";
 import type { S3Keys } from "./s3-keys.ts";
-import { errorField, textsOf } from "./s3-xml.ts";
+import { S3Listing } from "./s3-listing.ts";
+import { errorField } from "./s3-xml.ts";
 
 interface S3Request {
   readonly action: S3Action;
@@ -25,12 +26,16 @@ const methods = { PutObject: "PUT", GetObject: "GET", DeleteObject: "DELETE", Li
 /** The statuses with which servers refuse keys. AWS answers 400 to an expired token. */
 const refusals: ReadonlySet<number> = new Set([400, 401, 403]);
 
+/** About two milliseconds of work. */
+const md5StepBytes = 1_048_576;
+
 export class S3Store implements ObjectStore {
   readonly name: string;
   readonly #address: S3Address;
   readonly #keys: S3Keys;
   readonly #clock: Clock;
   readonly #http: HttpClient;
+  readonly #listing: S3Listing;
   /** The signer adds one for each secret and day. */
   readonly #signingKeys = new Map<string, ArrayBuffer>();
   /** What the server does with `If-None-Match`. */
@@ -42,12 +47,17 @@ export class S3Store implements ObjectStore {
     this.#keys = keys;
     this.#clock = clock;
     this.#http = new HttpClient(clock);
+    this.#listing = new S3Listing(address, (target, signal) =>
+      this.#send({ action: "ListBucket", target, signal }),
+    );
   }
 
   async create(key: string, body: Buffer, signal?: AbortSignal): Promise<boolean> {
+    const content: Record<string, string> = { "content-type": "application/octet-stream" };
+    // SeaweedFS verifies only this checksum, and not the signed hash. FIPS mode has no MD5.
+    if (getFips() === 0) content["content-md5"] = await md5Of(body, this.#clock, signal);
     const put = (isConditional: boolean): Promise<S3Answer> => {
-      const type = { "content-type": "application/octet-stream" };
-      const headers = isConditional ? { ...type, "if-none-match": "*" } : type;
+      const headers = isConditional ? { ...content, "if-none-match": "*" } : content;
       return this.#send({ action: "PutObject", target: this.#pathOf(key), headers, body, signal });
     };
     let answer = await put(this.#condition !== "unsupported");
@@ -77,45 +87,8 @@ export class S3Store implements ObjectStore {
     if (!isDeleted && !isMissing(answer)) throw answerError(this.#address, answer);
   }
 
-  async *list(folder: string, { after = "", signal }: ListOptions = {}): AsyncGenerator<string> {
-    const prefix = `${this.#address.prefix}${folder}/`;
-    const query = `?list-type=2&delimiter=%2F&prefix=${uriEncode(prefix)}`;
-    let position: string | undefined = after.startsWith(`${folder}/`)
-      ? `&start-after=${uriEncode(this.#address.prefix + after)}`
-      : "";
-    for (let last = ""; position !== undefined;) {
-      const page = await this.#page(query + position, signal);
-      if (page.next === position) throw this.#badListing("repeats a page");
-      position = page.next;
-      for (const path of page.paths) {
-        if (!path.startsWith(prefix)) throw this.#badListing("has keys outside the prefix");
-        const key = path.slice(this.#address.prefix.length);
-        if (!isObjectName(path.slice(prefix.length)) || key <= after) continue;
-        if (key <= last) throw this.#badListing("is not in ascending order");
-        last = key;
-        yield key;
-      }
-    }
-  }
-
-  async #page(
-    target: string,
-    signal: AbortSignal | undefined,
-  ): Promise<{ paths: string[]; next?: string }> {
-    const answer = await this.#send({ action: "ListBucket", target, signal });
-    const xml = answer.body.toString();
-    if (answer.status !== 200 || !/<\/ListBucket(V2)?Result>\s*$/.test(xml))
-      throw answerError(this.#address, answer);
-    const paths = textsOf(xml, "Key");
-    if (textsOf(xml, "IsTruncated")[0] !== "true") return { paths };
-    const [token = ""] = textsOf(xml, "NextContinuationToken");
-    if (token === "") throw this.#badListing("is incomplete, but names no next page");
-    return { paths, next: `&continuation-token=${uriEncode(token)}` };
-  }
-
-  #badListing(problem: string): TrubaError {
-    const text = `the archive ${this.name}: the store's listing ${problem}; use a store that implements ListObjectsV2`;
-    return new TrubaError("BADCONFIG", text);
+  list(folder: string, options?: ListOptions): AsyncIterable<string> {
+    return this.#listing.keys(folder, options);
   }
 
   #pathOf(key: string): string {
@@ -137,7 +110,7 @@ export class S3Store implements ObjectStore {
 
   async #sendSigned({ action, target, headers, body, signal }: S3Request): Promise<S3Answer> {
     const keys = await this.#keys.current(signal);
-    // The server compares the bytes with this hash. WebCrypto computes it in the thread pool.
+    // WebCrypto computes the hash in the thread pool.
     const hash = Buffer.from(await crypto.subtle.digest("SHA-256", body ?? Buffer.alloc(0)));
     if (this.#signingKeys.size > 1) this.#signingKeys.clear();
     const { AwsV4Signer } = await import("aws4fetch");
@@ -154,6 +127,17 @@ export class S3Store implements ObjectStore {
     const request = { ...signed, headers: Object.fromEntries(signed.headers), body };
     return { ...(await this.#http.send(request, signal)), action, keys };
   }
+}
+
+/** Node has no MD5 in the thread pool, so a large object takes several turns of the event loop. */
+async function md5Of(bytes: Buffer, clock: Clock, signal?: AbortSignal): Promise<string> {
+  const hash = createHash("md5");
+  for (let at = 0; at < bytes.length; at += md5StepBytes) {
+    if (at > 0) await nextTurn(clock);
+    signal?.throwIfAborted();
+    hash.update(bytes.subarray(at, at + md5StepBytes));
+  }
+  return hash.digest("base64");
 }
 
 function isMissing({ status, body }: S3Answer): boolean {

@@ -30,6 +30,7 @@ export async function watched<T>(
   const ended = new AbortController();
   const abort = (): void => ended.abort(signal?.reason);
   let silentCount = 0;
+  const noteProgress = (): void => void (silentCount = 0);
   const tick = (): void => {
     timer = clock.after(silenceMaxMs / ticksCount, tick, true);
     if (++silentCount < ticksCount) return;
@@ -41,7 +42,6 @@ export async function watched<T>(
   try {
     return await new Promise<T>((resolve, reject) => {
       onAbort(ended.signal, () => reject(ended.signal.reason as Error));
-      const noteProgress = (): void => void (silentCount = 0);
       work({ signal: ended.signal, noteProgress }).then(resolve, reject);
     });
   } finally {

@@ -44,6 +44,7 @@ export class S3Server implements AsyncDisposable {
   readonly directEndpoint: string;
   readonly #folder = new TemporaryDirectory();
   readonly #proxy = createServer((incoming, outgoing) => this.#forward(incoming, outgoing));
+  readonly #port: number;
   readonly #admin: AwsClient;
   readonly #child: ChildProcess;
   readonly #kill = (): void => void this.#child.kill("SIGKILL");
@@ -54,6 +55,7 @@ export class S3Server implements AsyncDisposable {
   private constructor(program: Program, port: number) {
     const cwd = this.#folder.path;
     const keys = program === "weed" ? s3Keys.admin : s3Keys.writer;
+    this.#port = port;
     this.directEndpoint = `http://127.0.0.1:${port}`;
     this.#admin = new AwsClient({ ...keys, service: "s3", retries: 0 });
     const words = program === "weed" ? prepareWeed(cwd, port) : rcloneWords(port);
@@ -105,6 +107,12 @@ export class S3Server implements AsyncDisposable {
   /** Creates a bucket, and resolves with `s3://NAME`. */
   async bucket(name = `bucket-${++this.#bucketsCount}`): Promise<string> {
     assert.ok(await this.#maybePut(name), `cannot create the bucket ${name}: ${this.#output}`);
+    if (this.#child.spawnfile === "weed") {
+      // In its first 15 s, the master makes a write wait instead of adding a volume for it.
+      const master = `http://127.0.0.1:${this.#port + weedParts.indexOf("master")}`;
+      const answer = await fetch(`${master}/vol/grow?collection=${name}&count=1`);
+      assert.ok(answer.ok, await answer.text());
+    }
     return `s3://${name}`;
   }
 
@@ -131,7 +139,7 @@ export class S3Server implements AsyncDisposable {
     if (this.#child.kill("SIGKILL")) await once(this.#child, "exit");
     this.#folder[Symbol.dispose]();
     // No option moves these sockets into the folder.
-    const firstPort = Number(new URL(this.directEndpoint).port) + weedParts.length;
+    const firstPort = this.#port + weedParts.length;
     for (const [at, part] of weedParts.entries())
       rmSync(`/tmp/seaweedfs-${part}-grpc-${firstPort + at}.sock`, { force: true });
   }
