@@ -3,6 +3,9 @@ import type { Command, OptionValues } from "@commander-js/extra-typings";
 import { withClusterFlags } from "../../address-flag.ts";
 import { withConnectionFlags } from "../../connection-flags.ts";
 
+const sourceHelp =
+  "backup file, - for standard input, or an archive: s3://BUCKET/PREFIX or a directory";
+
 export function addBackupCommands(program: Command): void {
   const backup = program
     .command("backup")
@@ -21,22 +24,29 @@ export function addBackupCommands(program: Command): void {
       hasAddress: command.getOptionValueSource("address") === "cli",
     });
   });
-  backup
+  const verify = backup
     .command("verify")
     .description(
-      "load a whole backup to verify it; exit with code 1 if it is damaged or incomplete",
+      "load a whole backup or archive to verify it; exit with code 1 if it is damaged or incomplete",
     )
-    .argument("<FILE>", "backup file, or - for standard input")
+    .argument("<FILE>", sourceHelp)
     .option("--json", "print one line of JSON", false)
-    .action(async (file, options) => {
-      const { runVerify } = await import("./restore.ts");
-      await runVerify(file, options);
-    });
+    .option(
+      "--config <FILE>",
+      "for an archive: configuration file (default: truba.yaml, if it exists)",
+    );
+  withStoreFlags(verify).action(async (file, options) => {
+    const { runVerify } = await import("./restore.ts");
+    // The parent command has the same flag, and takes it wherever it appears.
+    await runVerify(file, { config: backup.opts().config, ...options });
+  });
 
   const restore = program
     .command("restore")
-    .description("create a new cluster from a backup, in a data directory or in PostgreSQL")
-    .argument("<FILE>", "backup file, or - for standard input")
+    .description(
+      "create a new cluster from a backup or an archive, in a data directory or in PostgreSQL",
+    )
+    .argument("<FILE>", sourceHelp)
     .option("-d, --data <DIR>", "empty data directory to restore into (default: as for serve)")
     .option("--log <URL>", "restore the log into postgres://USER@HOST[,HOST]/DATABASE")
     .option(
@@ -46,8 +56,12 @@ export function addBackupCommands(program: Command): void {
     .option("--log-password-file <FILE>", "file containing the PostgreSQL password")
     .option("--log-durable-storage", "accept a database with fsync or full_page_writes off")
     .option("--config <FILE>", "configuration file (default: truba.yaml, if it exists)")
+    .option(
+      "--at <TIME>",
+      "moment of an archive, with a time zone: 2027-01-05T09:41:00Z (default: the newest)",
+    )
     .option("--without-documents", "do not restore documents", false);
-  withShapeFlags(restore).action(async (file, options) => {
+  withStoreFlags(withShapeFlags(restore)).action(async (file, options) => {
     const { runRestore } = await import("./restore.ts");
     await runRestore(file, options);
   });
@@ -76,6 +90,18 @@ export function addBackupCommands(program: Command): void {
     const { runRecover } = await import("./recover.ts");
     await runRecover(options);
   });
+}
+
+/** Adds the flags that reach an archive in a bucket. */
+function withStoreFlags<
+  Arguments extends unknown[],
+  Options extends OptionValues,
+  Globals extends OptionValues,
+>(command: Command<Arguments, Options, Globals>) {
+  return command
+    .option("--archive-endpoint <URL>", "address of an S3-compatible store (default: as for serve)")
+    .option("--archive-region <NAME>", "region of the archive's bucket")
+    .option("--archive-credentials-file <FILE>", "file with the keys for that bucket");
 }
 
 /** Adds the flags that set the layout of the new cluster. restore-shape.ts parses them. */

@@ -1,6 +1,7 @@
 /**
  * `truba backup`: backs up a running node, a stopped node's data directory, or a PostgreSQL log.
  */
+import { bareText } from "../../../base/files/user-text.ts";
 import { addressText } from "../../../base/network/addresses.ts";
 import { isWildcard } from "../../../cluster/joining/join.ts";
 import { BackupReader } from "../../../node/backup/backup-reader.ts";
@@ -21,6 +22,10 @@ import type { BackupFlags } from "./backup-storage.ts";
 import { stateAt } from "./recover-probe.ts";
 
 export async function runBackup(file: string, flags: BackupFlags): Promise<void> {
+  if (/^s3:\//i.test(bareText(file)))
+    throw badUsage(
+      'truba backup writes a file, and cannot write to a bucket; for a continuous backup there, run "truba serve --archive s3://BUCKET/PREFIX"',
+    );
   const isPipe = file === "-";
   if (isPipe && process.stdout.isTTY)
     throw badUsage("cannot write a backup to a terminal; specify a file or redirect the output");

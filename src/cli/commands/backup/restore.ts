@@ -7,6 +7,14 @@ import { OwnedDirectory } from "../../../base/ownership/owned-directory.ts";
 import { isOwnershipFile } from "../../../base/ownership/owner-files.ts";
 import { shellWord } from "../../../base/shell-word.ts";
 import { shown } from "../../../base/shown-value.ts";
+import { timeText } from "../../../node/archive/archive-errors.ts";
+import { mustLieApart } from "../../../node/archive/archive-place.ts";
+import { stateName } from "../../../node/archive/archive-state.ts";
+import {
+  type RestoredArchive,
+  restoreArchive,
+} from "../../../node/archive/reading/archive-restore.ts";
+import { scratchName } from "../../../node/archive/reading/scratch-space.ts";
 import { spoolName } from "../../../node/backup/inbox-pages.ts";
 import { type Restored, restoreBackup } from "../../../node/backup/restore.ts";
 import { refusedPushesName } from "../../../node/backup/restored-inbox.ts";
@@ -35,9 +43,13 @@ import { cellText, counted, jsonLine, print } from "../../output.ts";
 import { pathArgument } from "../../path-argument.ts";
 import { type ShapeFlags, listenText, shapeOf, shareText } from "./restore-shape.ts";
 import { systemEnvironment } from "../../system-environment.ts";
+import { type ArchiveFlags, atMsOf, isArchive, storeOfArgument } from "./archive-argument.ts";
+import { type VerifyFlags, runVerifyArchive } from "./verify-archive.ts";
 
-type RestoreFlags = ShapeFlags & { readonly withoutDocuments: boolean };
+type RestoreFlags = ShapeFlags & ArchiveFlags & { readonly withoutDocuments: boolean };
 
+/** The claim of a failed empty start. It must not pass to the restored database. */
+const claimNames = [stateName, `${stateName}.new`];
 /**
  * The files that a restore writes. The in-progress marker is listed last, so it is removed last.
  */
@@ -47,13 +59,18 @@ const restoredNames = [
   "wal",
   spoolName,
   refusedPushesName,
+  scratchName,
+  ...claimNames,
+  "node.json.new",
   "node.json.tmp",
   restoringName,
 ];
 /** Ignored when checking for emptiness: lost+found, and leftovers of a failed start or restore. */
-const ignoredNames = ["lost+found", "node.json.tmp"];
+const ignoredNames = ["lost+found", "node.json.tmp", ...claimNames];
 
-export async function runVerify(file: string, { json }: { json: boolean }): Promise<void> {
+export async function runVerify(file: string, flags: VerifyFlags): Promise<void> {
+  if (isArchive(file, flags)) return runVerifyArchive(file, flags);
+  const { json } = flags;
   const partitions: { partition: number; position: number; rows: number; digest: number }[] = [];
   const summary = await withProgress("Verify", (onProgress) => {
     const directory = temporaryDirectory(file);
@@ -87,6 +104,8 @@ export async function runRestore(file: string, flags: RestoreFlags): Promise<voi
   const { values, postgres } = processConfiguration(flags);
   if (values === undefined) return;
   const { withoutDocuments } = flags;
+  const readsArchive = isArchive(file, flags);
+  const atMs = atMsOf(flags);
   const shape = shapeOf(flags);
   const { partitions, members } = shape;
   if (members !== undefined && postgres !== undefined)
@@ -97,7 +116,10 @@ export async function runRestore(file: string, flags: RestoreFlags): Promise<voi
   const environment = systemEnvironment();
   const warnings: string[] = [];
   const text = await withProgress("Restore", async (onProgress) => {
-    const chunks = inputOf(file);
+    const source = readsArchive
+      ? { store: storeOfArgument(file, values, environment.clock), atMs }
+      : { chunks: inputOf(file) };
+    if (source.store !== undefined) mustLieApart(source.store, directory);
     const target = await RestoreTarget.take(environment, directory);
     if (postgres !== undefined && (await isCommitted(environment, directory, postgres))) {
       finishRestore(environment.files, directory);
@@ -107,9 +129,14 @@ export async function runRestore(file: string, flags: RestoreFlags): Promise<voi
     const database = postgres && new PostgresImport(postgres, environment.clock);
     // Once the commit starts, the database may hold the restore, so keep the restored documents.
     database?.onCommit(() => target.keep());
-    const options = { ...shape, chunks, onProgress, directory, database, withoutDocuments };
-    const summary = await restoreBackup(environment, options).finally(() => database?.close());
+    const options = { ...shape, onProgress, directory, database, withoutDocuments };
+    const restoring: Promise<Restored & Partial<RestoredArchive>> =
+      source.store === undefined
+        ? restoreBackup(environment, { ...options, ...source })
+        : restoreArchive(environment, { ...options, ...source });
+    const summary = await restoring.finally(() => database?.close());
     warnings.push(
+      ...(summary.warnings ?? []),
       ...refusalWarnings(summary, directory),
       ...damageWarnings(summary),
       ...lackingLines(summary.lacking),
@@ -118,12 +145,19 @@ export async function runRestore(file: string, flags: RestoreFlags): Promise<voi
     const isSplit = partitions !== undefined && partitions !== summary.partitions;
     const split = isSplit ? `; split into ${counted(partitions, "partition")}` : "";
     const share = members === undefined ? "" : shareText(summary);
-    return `restored ${summaryText({ ...summary, documents })}${split}\n${share}`;
+    const timed = summary.isTimed
+      ? `A cluster archives only timed backups, so the data is from ${timeText(summary.createdAtMs)}.\n`
+      : "";
+    return `restored ${summaryText({ ...summary, documents })}${split}\n${timed}${share}`;
   });
   const log = postgres === undefined ? "" : ` --log ${postgres.address.text}`;
   const schema = postgres === undefined ? "" : ` --log-schema ${postgres.schema}`;
   const start = `truba serve --data ${cellText(directory)}${log}${schema}${listenText(members)}`;
   process.stdout.write(`${text}Start it with: ${start}\n`);
+  if (readsArchive && postgres === undefined)
+    process.stdout.write(
+      "To write to the same archive, stop its old writer, add the archive's options, and start once with --archive-claim.\n",
+    );
   printWarnings(warnings);
 }
 

@@ -73,10 +73,15 @@ export function entryBytesAfter(
     : Math.max(0, next.totalBytes - base.totalBytes);
 }
 
-/** Whether the writer's retention has deleted the base since it was listed. */
-export async function hasExpired({ store }: ArchiveContents, base: Base): Promise<boolean> {
+/** Whether the writer's retention has deleted the base or piece since it was listed. */
+export async function hasExpired({ store }: ArchiveContents, number: number): Promise<boolean> {
   const [oldest = 0] = await listBases(store);
-  return oldest > base.number;
+  return oldest > number;
+}
+
+export function expired({ store }: ArchiveContents, { number }: Base): TrubaError {
+  const text = `${baseKey(number)} of the archive ${store.name} has expired while it was being read; try again`;
+  return new TrubaError("STOPPED", text);
 }
 
 /** During a pause between two attempts, a restore has nothing else that keeps its process alive. */

@@ -2,7 +2,7 @@
 import { TrubaError } from "../../../base/errors.ts";
 import { timeText } from "../archive-errors.ts";
 import { type Base, baseKey } from "../archive-format.ts";
-import { type ArchiveContents, hasExpired, newestObstacle } from "./archive-contents.ts";
+import { type ArchiveContents, expired, hasExpired, newestObstacle } from "./archive-contents.ts";
 import { type Route, type WalkEnd, gapReason, walkHistory } from "./history-walk.ts";
 import type { Replay } from "./replay.ts";
 
@@ -95,11 +95,8 @@ export class RestorePoint {
   async refusal(cause: string): Promise<TrubaError> {
     const { store } = this.#contents;
     const [chosen] = this.#bases;
-    if (chosen !== undefined && (await hasExpired(this.#contents, chosen)))
-      return new TrubaError(
-        "STOPPED",
-        `${baseKey(chosen.number)} of the archive ${store.name} has expired during the restore; try again`,
-      );
+    if (chosen !== undefined && (await hasExpired(this.#contents, chosen.number)))
+      return expired(this.#contents, chosen);
     const what = this.#atMs === Infinity ? "its newest state" : timeText(this.#atMs);
     const text = `the archive ${store.name} cannot be restored to ${what}: ${cause}`;
     for (const base of this.#bases) {
