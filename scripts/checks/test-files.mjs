@@ -78,7 +78,7 @@ export const slowUnitFiles = filesOf(`
   client/workflows/versions client/workflows/ways cluster/full-majority cluster/last-copy
   cluster/member-changes cluster/old-copy cluster/spread cluster/stuck-replicas cluster/upgrade
   delivery/attempts docs-api documents/departures documents/documents-crash
-  documents/documents-damage documents/restored-member machines/item-memory
+  documents/documents-damage documents/restored-member embedded/archive machines/item-memory
   machines/queues/queue-cost node/backup/recover node/backup/recover-damage
   node/backup/restored-members node/backup/split node/backup/spread-backup node/crash-points
   node/damage-table node/database/database-checkpoints node/install node/large-writes

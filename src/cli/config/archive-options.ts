@@ -8,7 +8,7 @@ import type { ArchiveOptions } from "../../node/archive/archive-options.ts";
 import { mustLieApart } from "../../node/archive/archive-place.ts";
 import { checkArchiveOptions } from "../../node/archive/archive-start.ts";
 import type { ConfigurationProblem } from "./configuration-problem.ts";
-import { type OptionName, type OptionValues, keyOf } from "./options.ts";
+import { type OptionName, type OptionValues, keyOf, options } from "./options.ts";
 
 /** Sends no request. Throws TrubaError BADCONFIG. */
 export function archiveStoreOf(values: OptionValues, url: string, clock: Clock): ObjectStore {
@@ -51,7 +51,9 @@ export function archiveProblems(
   const archiveSource = sources.get("archive");
   if (archiveSource === undefined)
     return [...sources].flatMap(([name, source]) => {
-      if (!name.startsWith("archive") || source === "default" || values[name] === false) return [];
+      const { parse, default: standard = "" } = options[name];
+      // A template may spell out every default.
+      if (!name.startsWith("archive") || values[name] === parse(standard)) return [];
       return { source, text: `${keyOf(name)} requires archive, the place of the backup` };
     });
   try {

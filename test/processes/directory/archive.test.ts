@@ -1,0 +1,188 @@
+/** The archive with real processes: scripts, takeovers, the shell and `truba serve`. */
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import * as fs from "node:fs";
+import { createServer } from "node:net";
+import { join } from "node:path";
+import { suite, test } from "node:test";
+import { must } from "../../../src/base/assert.ts";
+import { ArchivePlace } from "../../support/archive-place.ts";
+import { builtLibrary } from "../../support/build.ts";
+import { eventually, refusal } from "../../support/checks.ts";
+import { textOf } from "../../support/processes/client.ts";
+import { Program } from "../../support/processes/library-program.ts";
+import { begin, notBuilt, run, runServe, ServerProcess } from "../../support/processes/program.ts";
+import { freePort } from "../../support/resources.ts";
+
+class Place extends ArchivePlace {
+  script(options: object, text: string): Program {
+    const opening = `import { open } from ${JSON.stringify(builtLibrary)};
+      const db = await open("data", ${JSON.stringify({ partitions: 1, archive: "archive", ...options })});`;
+    return new Program(["--input-type=module", "--eval", opening + text], this.path);
+  }
+
+  async shell(words: string): Promise<{ stdout: string; stderr: string }> {
+    const { code, stdout, stderr } = await run(words.split(" "), { directory: this.path });
+    assert.equal(code, 0, stderr);
+    return { stdout, stderr };
+  }
+
+  serve(...flags: string[]): Promise<ServerProcess> {
+    const settings = "archive: archive\narchive-every: 1m\npartitions: 1\n";
+    return ServerProcess.start({ directory: this.path, settings, flags });
+  }
+}
+
+const push = `await db.queue("default").push("one");`;
+const pushWords = ["QUEUE.PUSH", "default", "one"];
+
+suite("programs with an archive", { skip: notBuilt }, () => {
+  for (const shared of [false, true])
+    test(`a script with shared: ${shared} exits without close, whether the store is up or down`, async () => {
+      using place = new Place();
+      const outputOf = async (text: string): Promise<string> => {
+        const script = place.script({ shared }, text);
+        assert.equal((await script.killAfter(60_000)).code, 0, script.text);
+        return script.text;
+      };
+      assert.equal(await outputOf(push), "");
+      assert.equal(await place.archivedTasks(), 1);
+      place.setStore("down");
+      const wait = `await db.archived({ timeout: 500 }).catch(({ code }) => console.log(code));`;
+      assert.match(await outputOf(push + wait), /NOTARCHIVED/);
+      place.setStore("up");
+      assert.equal(await outputOf(push), "");
+      assert.equal(await place.archivedTasks(), 3);
+    });
+
+  test("the next owner resumes after kill -9, in the archive that its relative path meant", async () => {
+    using place = new Place();
+    const options = { shared: true, archive: { url: "archive", every: "1m" } };
+    const staying = `${push} process.chdir("data"); console.log("ready"); setInterval(() => {}, 1e6);`;
+    await using owner = place.script(options, staying);
+    assert.ok(await owner.says(/ready/), owner.text);
+    await using next = place.script(options, staying);
+    assert.ok(await next.says(/ready/), next.text);
+    await using client = await place.open({ shared: "client" });
+    await owner.end("SIGKILL");
+    await client.archived();
+    assert.equal(await place.archivedTasks(), 2);
+    assert.equal(next.text, "ready\n");
+  });
+
+  test("the shell keeps its writes for the archive, and hands over to a process that has it", async () => {
+    using place = new Place();
+    await (await place.open()).close();
+    assert.equal((await place.shell("queue push default one --data data")).stderr, "");
+    await using repl = begin(["repl", "--data", place.data]);
+    await eventually(() => fs.existsSync(join(place.data, "truba.sock")));
+    await using db = await place.open({ shared: true });
+    await db.archived();
+    assert.equal(await place.archivedTasks(), 1);
+    assert.deepEqual([place.warnings, repl.stderr], [[], ""]);
+  });
+
+  test("the tools accept the directory, and the advice for its damage restores it", async () => {
+    using place = new Place();
+    await using db = await place.open();
+    await db.queue("default").push("one");
+    await db.close();
+    for (const command of ["verify", "backup saved.backup", "recover --to recovered"]) {
+      const { stdout, stderr } = await place.shell(`${command} --data data`);
+      assert.doesNotMatch(stdout + stderr, /archive\.state/);
+    }
+    fs.rmSync(join(place.data, "wal"), { recursive: true });
+    const { message } = await refusal(place.open());
+    await place.shell(must(/run "truba (restore [^"]+)"/.exec(message)?.[1], message));
+    const archive = { url: place.url, claim: true };
+    await using restored = await place.open({ archive }, "data-restored");
+    await restored.queue("default").push("two");
+    await restored.archived();
+    assert.equal(await place.archivedTasks(), 2);
+  });
+});
+
+suite("truba serve with an archive", { skip: notBuilt }, () => {
+  test("TRUBA.ARCHIVED covers pipelined writes, and a stop sends the rest or reports it", async () => {
+    using place = new Place();
+    await using server = await place.serve();
+    using client = await server.connect();
+    const [, archived] = client.pipeline([pushWords, ["TRUBA.ARCHIVED"]]);
+    assert.equal(textOf(await must(archived)), "OK");
+    assert.equal(await place.archivedTasks(), 1);
+    assert.match(textOf(await client.call("TRUBA.ARCHIVED", "5")), /^-ERR syntax/);
+    await client.call(...pushWords);
+    assert.equal((await server.end("SIGTERM")).code, 0);
+    assert.equal(await place.archivedTasks(), 2);
+    place.setStore("down");
+    await server.start();
+    using second = await server.connect();
+    await second.call(...pushWords);
+    assert.match(textOf(await second.call("TRUBA.ARCHIVED", "WAIT", "0")), /^-NOTARCHIVED/);
+    const { code, stderr } = await server.end("SIGTERM");
+    assert.equal(code, 0);
+    assert.match(stderr, /the writes since \S+ are not archived/);
+  });
+
+  test("a store that never answers does not make the stop time out", async () => {
+    using place = new Place();
+    await (await place.open({ archive: undefined })).close();
+    await using silent = createServer((socket) => socket.on("error", () => {}).resume());
+    const port = await freePort();
+    await once(silent.listen(port, "127.0.0.1"), "listening");
+    await using server = await ServerProcess.start({
+      directory: place.path,
+      environment: { AWS_ACCESS_KEY_ID: "made-up", AWS_SECRET_ACCESS_KEY: "made-up" },
+      settings: `archive: s3://bucket\narchive-endpoint: http://127.0.0.1:${port}\nshutdown-seconds: 4`,
+    });
+    using client = await server.connect();
+    await client.call(...pushWords);
+    const { code, stderr } = await server.end("SIGTERM");
+    assert.equal(code, 0, stderr);
+    assert.match(stderr, /the writes since \S+ are not archived/);
+  });
+
+  test("a node that waits for the archive is live but not ready, and stops or goes on", async () => {
+    using place = new Place();
+    await using old = await place.open({}, "old");
+    await old.queue("default").push("one");
+    const http = `127.0.0.1:${await freePort()}`;
+    const statusOf = async (path: string) => (await fetch(`http://${http}/health/${path}`)).status;
+    const words = `serve --archive archive --archive-restore --wait-for-data 10m --listen 127.0.0.1:0 --http ${http}`;
+    for (const goesOn of [false, true]) {
+      await using node = begin(words.split(" "), { directory: place.path });
+      await eventually(
+        () => node.stderr.includes("serves no requests until"),
+        () => node.stderr,
+      );
+      assert.deepEqual(
+        [await statusOf("live"), await statusOf("ready"), node.stdout],
+        [200, 503, ""],
+      );
+      if (goesOn) {
+        await old.close();
+        await eventually(
+          () => node.stdout.includes("ready on"),
+          () => node.stderr,
+        );
+        assert.equal(await statusOf("ready"), 200);
+      }
+      assert.equal((await node.end("SIGTERM")).code, 0);
+    }
+    assert.equal(await place.archivedTasks(), 1);
+  });
+
+  test("a node whose archive is claimed exits, and does not start again", async () => {
+    using place = new Place();
+    await using server = await place.serve("--archive-every", "10ms");
+    const archive = { url: place.url, restore: true, claim: true };
+    await (await place.open({ archive }, "new")).close();
+    using client = await server.connect();
+    await client.call(...pushWords);
+    const { code, stderr } = await server.ended;
+    assert.equal(code, 70);
+    assert.match(stderr, /^truba: emergency stop: another node has claimed .* The writes since/m);
+    place.setStore("down");
+    assert.equal((await runServe({ data: place.data, directory: place.path })).code, 2);
+  });
+});
