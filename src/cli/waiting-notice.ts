@@ -65,7 +65,10 @@ export class WaitingNotice {
         logger.info({ http: this.http === "off" ? "off" : addressText(this.http) }, restoreText);
         return close;
       },
-      (error: unknown) => void logger.warn({ error: errorText(error) }, restoreText),
+      (error: unknown) => {
+        logger.warn({ error: errorText(error) }, restoreText);
+        return undefined;
+      },
     );
   }
 

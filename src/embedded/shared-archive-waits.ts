@@ -8,6 +8,7 @@ import { limits } from "../base/limits.ts";
 import type { ProcessHold } from "../base/time/process-hold.ts";
 import { type Caller, isTriedAgain } from "../client/caller.ts";
 import { type ArchiveWait, noArchive } from "../node/archive/archive-wait.ts";
+import { channelClosed } from "../protocol/channel.ts";
 import type { PortsRequest } from "./ports-request.ts";
 import type { SharedChannel } from "./shared-channel.ts";
 
@@ -28,9 +29,13 @@ export class SharedArchiveWaits {
   readonly #waiters = new Set<Waiter>();
   /** Set while {@link #run} runs. */
   #request: AbortController | undefined;
+  #checking: Promise<void> | undefined;
 
   constructor(parts: Parts) {
     this.#parts = parts;
+    parts.channel.onClose = () => {
+      for (const waiter of this.#waiters) waiter.reject(channelClosed());
+    };
     parts.channel.onLoss(({ hasOtherData }) => {
       if (hasOtherData !== true) return;
       const text = "the data directory was replaced during the wait, and may lack the last writes";
@@ -40,12 +45,12 @@ export class SharedArchiveWaits {
 
   async add({ signal, timeoutMs }: ArchiveWait): Promise<void> {
     const { caller, hold } = this.#parts;
-    let end = (): void => {};
+    let end: (() => void) | undefined;
     hold.acquire();
     await new Promise<void>((resolve, reject) => {
       const waiter = { resolve, reject };
       const abort = (): void => reject(signal?.reason as Error);
-      const timer = caller.clock.after(timeoutMs, () => void this.#check().then(resolve, reject));
+      const timer = caller.clock.after(timeoutMs, () => void this.#timeOut().then(resolve, reject));
       end = () => {
         timer.cancel();
         offAbort(signal, abort);
@@ -56,7 +61,7 @@ export class SharedArchiveWaits {
       onAbort(signal, abort);
       this.#waiters.add(waiter);
       if (this.#request === undefined) void this.#run();
-    }).finally(() => end());
+    }).finally(() => end?.());
   }
 
   async #run(): Promise<void> {
@@ -93,7 +98,13 @@ export class SharedArchiveWaits {
     }
   }
 
-  /** After a timeout: only the owner knows the lag and its cause. */
+  /** A check that began before the call may share its error, but not its success. */
+  async #timeOut(): Promise<void> {
+    await this.#checking;
+    await (this.#checking ??= this.#check().finally(() => (this.#checking = undefined)));
+  }
+
+  /** Only the owner knows the lag and its cause. */
   async #check(): Promise<void> {
     const { caller, channel } = this.#parts;
     const untilMs = caller.clock.monotonicMs() + limits.sharedLagAnswerMs;

@@ -10,6 +10,8 @@ import type { AnyRequest, RequestOf, Verb } from "../protocol/verbs/requests.ts"
 
 export class SharedChannel extends RespChannel {
   readonly expectsRestarts = true;
+  /** After a close, no timer keeps the process alive, so those who wait must learn of it. */
+  onClose: (() => void) | undefined;
   readonly #folder: SharedFolder;
   readonly #hold: ProcessHold;
   readonly #release = (): void => this.#hold.release();
@@ -79,6 +81,7 @@ export class SharedChannel extends RespChannel {
   override async close(): Promise<void> {
     this.#hold.acquire();
     await super.close();
+    this.onClose?.();
     await this.#folder.close().finally(() => this.#hold.end());
   }
 

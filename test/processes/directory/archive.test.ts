@@ -55,6 +55,16 @@ suite("programs with an archive", { skip: notBuilt }, () => {
       assert.equal(await place.archivedTasks(), 3);
     });
 
+  test("a script that closes during archived() sees its rejection before it exits", async () => {
+    using place = new Place();
+    await using _ = await place.open({ shared: true });
+    place.setStore("down");
+    const text = `${push} setTimeout(() => db.close(), 300);
+      await db.archived().catch(({ code }) => console.log(code));`;
+    await using script = place.script({ shared: "client", archive: undefined }, text);
+    assert.deepEqual([(await script.ended).code, script.text], [0, "CLOSED\n"]);
+  });
+
   test("the next owner resumes after kill -9, in the archive that its relative path meant", async () => {
     using place = new Place();
     const options = { shared: true, archive: { url: "archive", every: "1m" } };
