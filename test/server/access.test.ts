@@ -138,6 +138,15 @@ suite("authentication on the client port", () => {
     assert.equal(answer, `${noAuth}+OK\r\n+OK\r\n+OK\r\n${refused}$6\r\nas app\r\n`);
   });
 
+  test("a wait for the archive needs the role write", async () => {
+    await using server = await startServer();
+    const wire = server.connect();
+    await wire.call("AUTH", "secret of reader");
+    assert.match(await wire.call("TRUBA.ARCHIVED"), /^-NOPERM/);
+    await wire.call("AUTH", "secret of app");
+    assert.match(await wire.call("TRUBA.ARCHIVED"), /^-BADCONFIG the node runs without an archive/);
+  });
+
   test("each WRONGPASS is delayed, and repeated failures close the connection", async () => {
     await using server = await startServer();
     const wire = server.connect();
