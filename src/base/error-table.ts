@@ -448,7 +448,7 @@ export const errorKinds = {
     status: 504,
     retryable: true,
     meaning:
-      "The writes did not reach the archive in time. They are on the node's disk, and the upload goes on. The message names the lag and its cause. Repeat the wait, not the writes.",
+      "The writes did not reach the archive in time. Nothing was undone: they are on the node's disk, and the upload goes on. The message names the lag and its cause. Repeat the wait, not the writes.",
   },
   // Data at rest
   DATALOCKED: {

@@ -58,7 +58,10 @@ function recoverText(files: FileSystem, directory: string): string {
 function restoreText(files: FileSystem, directory: string, url: string): string {
   const target = shellWord(unusedSibling(files, directory, "restored"));
   const advice = runAdvice(`truba restore ${shellWord(url)} --data ${target}`);
-  return `To restore a single node from its archive, ${advice}, check the time that it prints, and start there once with --archive-claim (claim: true in the library)`;
+  const access = url.startsWith("s3:")
+    ? " with the store's keys and --archive-endpoint, if any"
+    : "";
+  return `To restore a single node from its archive, ${advice}${access}, check the time that it prints, and start there once with --archive-claim (claim: true in the library)`;
 }
 
 function storedArchive(environment: Environment, directory: string): StoredState | undefined {

@@ -15,6 +15,7 @@ const retryable: readonly ErrorCode[] = [
   "QUEUEFULL",
   // The request was rejected before it reached the log.
   ...(["REQUESTAHEAD", "OVERLOADED", "DISKFULL", "NOTLEADER", "NOQUORUM", "LOADING"] as const),
+  "NOTARCHIVED",
   ...(["SHUTTINGDOWN", "STOPPED"] as const),
   // The request never reached the node's pipeline.
   ...(["SLOWREQUEST", "NOCONNECTION", "MAXCONNECTIONS", "DATALOCKED", "MEMORYFULL"] as const),

@@ -13,6 +13,7 @@ import { textOf } from "../../support/processes/client.ts";
 import { Program } from "../../support/processes/library-program.ts";
 import { begin, notBuilt, run, runServe, ServerProcess } from "../../support/processes/program.ts";
 import { freePort } from "../../support/resources.ts";
+import { byRound } from "../../support/round.ts";
 
 class Place extends ArchivePlace {
   script(options: object, text: string): Program {
@@ -37,7 +38,7 @@ const push = `await db.queue("default").push("one");`;
 const pushWords = ["QUEUE.PUSH", "default", "one"];
 
 suite("programs with an archive", { skip: notBuilt }, () => {
-  for (const shared of [false, true])
+  for (const shared of byRound({ short: [true], long: [false, true] }))
     test(`a script with shared: ${shared} exits without close, whether the store is up or down`, async () => {
       using place = new Place();
       const outputOf = async (text: string): Promise<string> => {
