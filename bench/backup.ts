@@ -5,13 +5,12 @@
  *
  *     node --import tsx bench/backup.ts [--rounds 5] [--megabytes 2000] [--bytes 1000] [--dir DIR]
  */
-import { spawn } from "node:child_process";
-import { once } from "node:events";
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { residentBytes } from "../test/support/processes/process-usage.ts";
+import { command } from "./harness/command.ts";
 import { copyAndSync } from "./harness/large-values.ts";
 import { setAll } from "./harness/load.ts";
 import { spread } from "./harness/measure.ts";
@@ -36,26 +35,6 @@ const keyOf = (index: number): string => `key:${index}`;
 interface Filled {
   readonly server: RunningServer;
   readonly count: number;
-}
-
-/** Runs a command of `truba`; resolves with its seconds and its peak memory. */
-async function command({ program }: RunningServer, ...words: string[]) {
-  const start = performance.now();
-  const child = spawn(process.execPath, [program, ...words], {
-    stdio: ["ignore", "ignore", "inherit"],
-  });
-  let peakBytes = 0;
-  const timer = setInterval(() => {
-    try {
-      peakBytes = residentBytes(child.pid ?? 0).peak;
-    } catch {
-      // The process has just exited.
-    }
-  }, 50);
-  await once(child, "exit");
-  clearInterval(timer);
-  if (child.exitCode !== 0) throw new Error(`truba ${words.join(" ")} failed`);
-  return { seconds: (performance.now() - start) / 1_000, peakBytes };
 }
 
 /** The write rate and the server's peak memory while `work` runs. */
