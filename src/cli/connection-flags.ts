@@ -25,6 +25,8 @@ export interface NodeFlags extends ConnectionFlags {
 
 export interface FolderConnection extends Dialer {
   readonly address: Address;
+  /** Whether this command serves the directory, because no other process does. */
+  isOwner(): boolean;
   close(): Promise<void>;
 }
 

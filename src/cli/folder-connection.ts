@@ -74,6 +74,7 @@ async function connected(
     address: directory.address,
     connect: () => folder.connect(),
     explainSilence: () => folder.explainSilence(),
+    isOwner: () => folder.isOwner,
     close,
   };
 }

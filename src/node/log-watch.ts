@@ -71,7 +71,7 @@ export class LogWatch {
     const stays = `the log stays at ${size}, above its bound of ${limits.checkpointSegmentsMaxCount}`;
     const report = archive?.report;
     if (wal.heldSegments > 0 && report !== undefined) {
-      const warning = `${stays}, because the archive ${report.url} lacks the oldest one: ${report.problem ?? slowUploadsText}`;
+      const warning = `${stays}, because the archive lacks the oldest one: ${report.problem ?? slowUploadsText}`;
       return { group: "archive", warning };
     }
     const id = this.#unusable ?? wal.pinning()?.group;

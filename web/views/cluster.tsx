@@ -197,14 +197,14 @@ function Archive({ archive }: { archive: ArchiveStatus }) {
   const tone = problem === undefined ? "good" : "mild";
   const lag = (
     <Badge tone={isStopped || lagMs > lagLimitMs ? "bad" : tone}>
-      {lagMs === 0 ? "nothing" : `the last ${spanText(lagMs)}`}
+      {lagMs === 0 ? "none" : spanText(lagMs)}
     </Badge>
   );
   return (
     <Card title="Archive" note={url}>
       <Facts
         facts={[
-          ["Not archived", lag],
+          ["Lag", lag],
           ["State", archiveStates[state]],
           ["Last base", baseAtMs === undefined ? "none known" : relativeText(baseAtMs, timeMs)],
           ["Log kept for it", heldBytes === 0 ? undefined : sizeText(heldBytes)],

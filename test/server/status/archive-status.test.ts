@@ -57,7 +57,7 @@ suite("the archive in the status", () => {
       must(status().archiveWarning),
       /^the writes of the last 2m are not archived: .* failed; see/,
     );
-    assert.match(must(status().logWarning), /13 segments .* the archive s3:\S+ lacks .* failed$/);
+    assert.match(must(status().logWarning), /13 segments .* the archive lacks .* failed$/);
     assert.equal(a.node.logWatch.pin?.group, "archive");
     assert.deepEqual(await metrics(), {
       lag_seconds: lagMs / 1_000,
@@ -94,7 +94,7 @@ suite("the archive in the status", () => {
   test("a missing option causes a warning at once, and an ended archive shows nothing", async () => {
     const { a, status, metrics } = await archivedNode();
     await a.stop();
-    await a.start();
+    await a.start({ partitions: 1 });
     assert.match(
       must(status().archiveWarning),
       /^writes are not archived: .* or delete \S+archive.state/,
@@ -102,7 +102,7 @@ suite("the archive in the status", () => {
     assert.equal((await metrics())["failing"], 1);
     await a.stop();
     a.files.unlinkSync(`${dataDirectory}/${stateName}`);
-    await a.start();
+    await a.start({ partitions: 1 });
     assert.doesNotMatch(Object.keys(status()).join(), /archive/);
     assert.deepEqual(await metrics(), {});
   });

@@ -25,6 +25,8 @@ interface Status {
   readonly heartbeat: Heartbeat;
   readonly nodes: readonly ClusterMemberStatus[];
   readonly replicasCount: number;
+  /** Whether this command has opened the directory itself, which it does without the archive. */
+  readonly isOwner: boolean;
 }
 
 /** A row without a text is left out. */
@@ -47,7 +49,7 @@ export function statusText(status: Status): string {
     ["Connections", `${local.connections} of at most ${local.connectionsMaxCount}`],
     ...logRows(local),
     ["Checkpoints", `${sizeText(local.checkpointBytes)} on disk`],
-    ...archiveRows(local, heartbeat.timeMs),
+    ...archiveRows(status),
     [
       "Memory",
       `${sizeText(local.memoryBytes)} resident, including ${sizeText(local.stateBytes)} of state`,
@@ -85,11 +87,21 @@ function valueRows(values: Local["values"]): Row[] {
 }
 
 /** Texts are escaped, because they may quote the store's answer. */
-function archiveRows({ archive, archiveWarning }: Local, nowMs: number): Row[] {
+function archiveRows({ local, heartbeat, isOwner }: Status): Row[] {
+  const { archive, archiveWarning } = local;
   if (archive === undefined) return [];
   const { url, state, baseAtMs, heldBytes, problem } = archive;
+  if (isOwner)
+    return [
+      [
+        "Archive",
+        `${escaped(url)}, paused; it gets any missing writes when the application or server starts`,
+      ],
+    ];
   const base =
-    baseAtMs === undefined ? "no base known" : `last base ${ageText(nowMs - baseAtMs)} ago`;
+    baseAtMs === undefined
+      ? "no base known"
+      : `last base ${ageText(heartbeat.timeMs - baseAtMs)} ago`;
   const held = heldBytes === 0 ? "" : `; ${sizeText(heldBytes)} of the log are kept for it`;
   const isUnreported = problem !== undefined && archiveWarning?.includes(problem) !== true;
   return [
@@ -157,11 +169,11 @@ function handlerRows({ source, name, up, requests, failures, reason }: HandlerSt
   ];
 }
 
-function noticeRows({ local, heartbeat, nodes, cluster }: Status): Row[] {
+function noticeRows({ local, heartbeat, nodes, cluster, isOwner }: Status): Row[] {
   const { placement, advice, waits = [] } = cluster ?? {};
   const warnings = new Set([
     heartbeat.warning ?? (placement ? undefined : downVotersWarning(nodes)),
-    local.archiveWarning && escaped(local.archiveWarning),
+    isOwner ? undefined : local.archiveWarning && escaped(local.archiveWarning),
     local.logWarning && escaped(local.logWarning),
     local.workWarning,
     local.valueWarning,

@@ -32,7 +32,8 @@ interface PartitionStatus {
 /** Throws CommandFailure if no node responds, or if it refuses the connection. */
 export async function runStatus(options: NodeFlags): Promise<void> {
   const report = await readReport(options);
-  process.stdout.write(options.json ? reportJson(report) : reportText(report));
+  const isOwner = options.folder?.isOwner() === true;
+  process.stdout.write(options.json ? reportJson(report) : reportText(report, isOwner));
 }
 
 async function readReport(options: NodeFlags): Promise<NodeReport> {
@@ -69,9 +70,10 @@ function reportJson({ cluster, ...report }: NodeReport): string {
   return jsonLine({ ...report, cluster: { ...cluster, local: undefined } });
 }
 
-function reportText({ info, partitions, ...report }: NodeReport): string {
+function reportText({ info, partitions, ...report }: NodeReport, isOwner: boolean): string {
   return statusText({
     ...report,
+    isOwner,
     replicasCount: partitions.length,
     local: report.cluster?.local ?? localOfOlderNode(info),
     totals: report.cluster?.totals ?? {
