@@ -13,7 +13,7 @@ import { archiveWarning } from "../../../src/server/status/archive-status.ts";
 import { type Machine, Machines } from "../../cluster/machines.ts";
 import type { StartOptions } from "../../server/member-world.ts";
 
-export const backupEveryMs = 10_000;
+export const backupEveryMs = 4_000;
 
 export const outage = (): CallFate => ({ arrivalsMs: [], error: "NOCONNECTION" });
 
@@ -36,7 +36,7 @@ export class ArchivedMembers extends Machines {
     const store = new SimulatedStore(this.time, { objects, client: machine.clock });
     store.fateOf = (call) => this.fateOf(call);
     const tuning = { gzip: async (bytes: Buffer) => gzipSync(bytes) };
-    return { archive: { store, backupEveryMs, tuning, ...settings }, ...options };
+    return { partitions: 1, archive: { store, backupEveryMs, tuning, ...settings }, ...options };
   }
 
   start(machine: Machine, options: MemberOptions = {}): Promise<Machine> {
