@@ -10,7 +10,7 @@ import { S3Keys } from "./s3-keys.ts";
 import { S3Store } from "./s3-store.ts";
 import type { StorePlace, Variables } from "./store-place.ts";
 
-export type { StoreCredentials, StorePlace } from "./store-place.ts";
+export type { StorePlace } from "./store-place.ts";
 
 const s3Settings = ["endpoint", "region", "credentials", "credentialsFile"] as const;
 

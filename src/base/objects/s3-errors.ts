@@ -67,8 +67,9 @@ function placeCause(code: string, answer: S3Answer, address: S3Address): string 
   if (code === "NoSuchBucket")
     return `the bucket "${bucket}" does not exist at ${origin}; create it, or correct the URL`;
   if (code === "AccessDenied") {
-    const resource = action === "ListBucket" ? bucket : `${bucket}/${prefix}*`;
-    // Without that permission, AWS does not tell a missing object from a forbidden one.
+    // AWS checks a listing against the bucket, and SeaweedFS against its prefix.
+    const resource = `${action === "ListBucket" ? `${bucket} and ` : ""}${bucket}/${prefix}*`;
+    // Without ListBucket, AWS does not tell a missing object from a forbidden one.
     const more = action === "GetObject" ? ` and s3:ListBucket on ${bucket}` : "";
     return `access is denied; allow s3:${action} on ${resource}${more} for the keys from ${keys.source}${serverMessage(answer)}`;
   }

@@ -55,6 +55,7 @@ test("each failure has its code and cause, shows no key, and is not repeated", a
     [answer(502, "<html>", html), "NOCONNECTION", /HTTP 502/],
     [answer(200, "half", { "content-length": 8, connection: "close" }), "NOCONNECTION", /failed/],
     [failure(400, "ExpiredToken"), "BADCONFIG", /token from credentials\(\) has expired/],
+    [failure(403, "AccessDenied"), "BADCONFIG", /allow s3:\w+ on .*backups\/shop\/\*/],
     [failure(404, "NoSuchBucket"), "BADCONFIG", /bucket "backups" does not exist/],
     [failure(400, "Malformed", "<Region>eu-west-1</Region>"), "BADCONFIG", /region "eu-west-1"/],
     [answer(301, "", { "x-amz-bucket-region": "eu-west-2" }), "BADCONFIG", /region "eu-west-2"/],
