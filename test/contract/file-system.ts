@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { TrubaError } from "../../src/base/errors.ts";
 import type { FileSystem } from "../../src/base/files/file-system.ts";
+import { removeTree } from "../../src/base/files/remove-tree.ts";
 
 export interface FileSystemUnderTest {
   readonly files: FileSystem;
@@ -42,6 +43,15 @@ function names(contractTest: (title: string, check: Check) => void): void {
       assert.throws(() => files.openSync(path, "create"), { code: "EEXIST" });
     },
   );
+
+  contractTest("only an empty directory can be removed", ({ files, root }) => {
+    files.makeDirectorySync(`${root}/a/b`);
+    files.openSync(`${root}/a/b/c`, "create").closeSync();
+    assert.throws(() => files.removeDirectorySync(`${root}/a`), { code: "ENOTEMPTY" });
+    removeTree(files, `${root}/a`);
+    assert.deepEqual(files.listSync(root), []);
+    assert.throws(() => files.removeDirectorySync(`${root}/a`), { code: "ENOENT" });
+  });
 
   contractTest("operations on a missing path fail with ENOENT", async ({ files, root, run }) => {
     const path = `${root}/missing`;

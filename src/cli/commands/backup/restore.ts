@@ -3,6 +3,7 @@ import { createReadStream, existsSync, openSync, readdirSync, rmSync, rmdirSync 
 import { dirname, join, resolve } from "node:path";
 import type { Environment } from "../../../base/environment.ts";
 import { assert } from "../../../base/assert.ts";
+import { errorText, systemErrorCode } from "../../../base/errors.ts";
 import { OwnedDirectory } from "../../../base/ownership/owned-directory.ts";
 import { isOwnershipFile } from "../../../base/ownership/owner-files.ts";
 import { shellWord } from "../../../base/shell-word.ts";
@@ -177,7 +178,14 @@ function inputOf(file: string): AsyncIterable<Buffer> {
     throw badUsage("cannot read a backup from a terminal; specify a file or redirect the input");
   if (file === "-") return process.stdin;
   const path = pathArgument("FILE", file);
-  return createReadStream(path, { fd: openSync(path, "r"), highWaterMark: 1_048_576 });
+  try {
+    return createReadStream(path, { fd: openSync(path, "r"), highWaterMark: 1_048_576 });
+  } catch (error) {
+    if (systemErrorCode(error) !== "ENOENT") throw error;
+    throw new CommandFailure(
+      `${errorText(error)}; specify a backup file, an archive's directory, or s3://BUCKET/PREFIX`,
+    );
+  }
 }
 
 /** Whether the schema holds this directory's interrupted restore. Throws if it holds other data. */

@@ -55,7 +55,7 @@ export function newestObstacle(contents: ArchiveContents): string | undefined {
   const base = bases.at(-1);
   if (last instanceof TrubaError) return last.message;
   const damage = [...damagedBases].findLast(([number]) => number > (base?.number ?? 0))?.[1];
-  if (base === undefined) return damage?.message ?? "its writer has not completed a first base";
+  if (base === undefined) return damage?.message ?? "it has no base";
   if (base.history < last.served)
     return damage?.message ?? "the writes after its last gap have no base";
   return base.isTimed ? damage?.message : undefined;

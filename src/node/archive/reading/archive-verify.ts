@@ -77,8 +77,7 @@ export async function verifyArchive(
   const contents = await readContents(options.store, environment.clock);
   const { damagedBases, end, last } = contents;
   const runs = await replayAll(environment, contents, options);
-  const first = Math.min(runs[0]?.base.number ?? Infinity, ...damagedBases.keys());
-  const firstPiece = first < Infinity ? first : 1;
+  const firstPiece = Math.min(runs[0]?.base.number ?? end, ...damagedBases.keys());
   const damage = new Set([...damagedBases.values()].map(({ message }) => message));
   for (const run of runs) if (run.damage !== undefined) damage.add(run.damage.message);
   for await (const { message } of damageBetween(contents, runs, firstPiece))
