@@ -17,7 +17,7 @@ export function asDamage(error: unknown): TrubaError {
 /** `bytes` is the expected size of one object. Ending the loop aborts the calls in flight. */
 export async function* fetchInOrder<T>(
   numbers: Iterable<number>,
-  fetch: (number: number, signal: AbortSignal) => Promise<T>,
+  get: (number: number, signal: AbortSignal) => Promise<T>,
   bytes = 0,
 ): AsyncGenerator<T, void, void> {
   const count = Math.min(limits.archiveFetchesCount, limits.archiveFetchBytes / bytes);
@@ -26,7 +26,7 @@ export async function* fetchInOrder<T>(
   setMaxListeners(2 * limits.archiveFetchesCount, stop.signal);
   try {
     for (const number of numbers)
-      if (calls.push(handled(fetch(number, stop.signal))) >= count) yield must(calls.shift());
+      if (calls.push(handled(get(number, stop.signal))) >= count) yield must(calls.shift());
     while (calls.length > 0) yield must(calls.shift());
   } finally {
     stop.abort();
@@ -65,20 +65,20 @@ export async function* fetchPieces(
   end: number,
 ): AsyncGenerator<Piece | TrubaError, void, void> {
   const stop = new AbortController();
-  const fetch = (number: number, signal = stop.signal): Promise<Piece | TrubaError> =>
+  const get = (number: number, signal = stop.signal): Promise<Piece | TrubaError> =>
     handled(readPiece(store, number, signal).catch(asDamage));
   const groupEnd = (done: number): number => Math.min(done + limits.archiveFetchesCount, end);
   let { totalBytes } = after;
   let early: Promise<Piece | TrubaError> | undefined;
   try {
     for (let done = after.number; done < end; done = groupEnd(done)) {
-      const last = await (early ?? fetch(groupEnd(done)));
-      if (groupEnd(done) < end) early = fetch(groupEnd(groupEnd(done)));
+      const last = await (early ?? get(groupEnd(done)));
+      if (groupEnd(done) < end) early = get(groupEnd(groupEnd(done)));
       const isSmall =
         "header" in last && last.header.totalBytes - totalBytes <= limits.archiveFetchBytes;
       yield* fetchInOrder(
         range(done + 1, groupEnd(done) - 1),
-        fetch,
+        get,
         isSmall ? 0 : limits.archivePieceBytes,
       );
       yield last;
