@@ -127,14 +127,14 @@ suite("the timed backups of a cluster", () => {
     "is cut off": (_, leader) => (leader.cutOff = true),
   };
   for (const [name, change] of Object.entries(changes))
-    for (const uploadMs of [0, 600])
+    for (const uploadMs of [0, 2_500])
       test(`are neither skipped nor doubled if the leader ${name} ${uploadMs === 0 ? "between two" : "during an upload"}`, async () => {
         const { world, a, b } = await World.cluster();
         await a.set("key", "kept");
         world.slowParts(uploadMs);
         await (uploadMs === 0 ? world.pass(500) : world.nextUpload());
         await change(world, a);
-        await world.within(4 * backupEveryMs, () => world.backups.length === 3);
+        await world.within(5 * backupEveryMs, () => world.backups.length === 3);
         world.assertRegular(uploadMs === 0 ? 2_000 : 6_000);
         assert.equal(warningOf(b), "");
         await world.pass(100);
@@ -302,7 +302,7 @@ suite("the archive of another cluster", () => {
     await world.launch(restored, {});
     await world.pass(backupEveryMs);
     await world.nextBackup();
-    assert.ok(isTaken());
+    assert.ok(isTaken(), "the old cluster has written a base");
     assert.deepEqual(restored.map(warningOf), ["", "", ""]);
     for (const each of old) {
       assert.equal(reportOf(each).state, "refused");

@@ -11,11 +11,12 @@ import { ConsolePage } from "../../support/processes/console.ts";
 import { ServerProcess, anyPort, notBuilt, run } from "../../support/processes/program.ts";
 import { TemporaryDirectory, listenLocally } from "../../support/resources.ts";
 
+const status = async (...flags: string[]) => (await run(["status", ...flags])).stdout;
+
 suite("the archive in the console and the shell", { skip: notBuilt || noChromium }, () => {
   test("they show its lag, a failure, and a missing option", async (t) => {
     using folder = new TemporaryDirectory();
     const [archive, data] = [join(folder.path, "archive".repeat(10)), join(folder.path, "data")];
-    const status = async (...flags: string[]) => (await run(["status", ...flags])).stdout;
     await using browser = await launch();
     {
       await using db = await open(data, { shared: true, archive, logger: silentLogger });
