@@ -48,6 +48,7 @@ const { values } = parseArgs({
 
 /** Flags of the simulator, by the first word of a mutant's name. */
 const modes: Readonly<Record<string, readonly string[]>> = {
+  archive: ["--archive"],
   attempts: ["--attempts"],
   backup: ["--lifecycle"],
   level: ["--lifecycle"],

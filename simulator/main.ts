@@ -16,6 +16,7 @@
  *     npm run simulate -- --transfers --seeds 50    values are sent, repaired and backed up
  *     npm run simulate -- --damage --seeds 50       several members lose and damage files at once
  *     npm run simulate -- --outage --seeds 50       handlers fail until memory or disk is full
+ *     npm run simulate -- --archive --seeds 50      a node archives to a failing store, and is restored
  *     npm run simulate -- --network streams         every run has this network, or `datagrams`
  *     npm run simulate -- --database --seeds 50     nodes on one database, instead of Raft
  *
@@ -25,6 +26,8 @@
  */
 import { parseArgs } from "node:util";
 import { SystemClock } from "../src/base/time/system-clock.ts";
+import { type ArchiveSeedReport, runArchiveSeed } from "./archive/archive-run.ts";
+import { archiveCounts } from "./archive/archive-world.ts";
 import { runSeed } from "./cluster/run.ts";
 import type { SeedReport } from "./cluster/run.ts";
 import type { Topic, TraceLine } from "./cluster/trace.ts";
@@ -66,6 +69,7 @@ const { values } = parseArgs({
     transfers: { type: "boolean", default: false },
     damage: { type: "boolean", default: false },
     outage: { type: "boolean", default: false },
+    archive: { type: "boolean", default: false },
     database: { type: "boolean", default: false },
     // The former name of --database.
     store: { type: "boolean", default: false },
@@ -75,7 +79,7 @@ const { values } = parseArgs({
 const first = Number(values.seed ?? 1);
 const count = values.seeds === undefined ? Infinity : Number(values.seeds);
 const { documents, handlers, attempts, workflows, deaths, lifecycle } = values;
-const { members, placement, transfers, damage, outage } = values;
+const { members, placement, transfers, damage, outage, archive } = values;
 const database = values.database || values.store;
 const network = (["streams", "datagrams"] as const).find((one) => one === values.network);
 if (network !== values.network)
@@ -86,6 +90,7 @@ const runs = [
   [transfers, runTransferSeed],
   [damage, runDamageSeed],
   [outage, runOutageSeed],
+  [archive, runArchiveSeed],
   [placement, runPlacementSeed],
   [members, runMemberSeed],
 ] as const;
@@ -102,6 +107,7 @@ const modes = {
   transfers,
   damage,
   outage,
+  archive,
   database,
 };
 const wanted = [
@@ -162,7 +168,9 @@ const numbers = [
   "deadRemoved",
   "recalled",
   "undecided",
+  ...archiveCounts.filter((name) => name !== "writes" && name !== "deaths"),
 ] as const satisfies readonly (keyof (SeedReport &
+  ArchiveSeedReport &
   DatabaseReport &
   MemberReport &
   PlacementReport &

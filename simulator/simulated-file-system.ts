@@ -225,12 +225,13 @@ export class SimulatedFileSystem implements FileSystem {
 
   /**
    * Copies the disk, including unsynced writes, for a live process with no open files, locks,
-   * faults or hooks. The contents are copy-on-write, so this is cheap.
+   * faults or hooks. The contents are copy-on-write, so this is cheap. `changes` can move the copy to
+   * another clock.
    */
-  clone(): SimulatedFileSystem {
+  clone(changes: Partial<SimulatedFileSystemOptions> = {}): SimulatedFileSystem {
     const disk = { tree: this.#tree.clone(), sequence: this.#sequence };
     const options = { ...this.#options, capacityBytes: this.capacityBytes, directories: [] };
-    return new SimulatedFileSystem(options, disk);
+    return new SimulatedFileSystem({ ...options, ...changes }, disk);
   }
 
   /** The sectors that a power loss would offer its chooser now, in order. */

@@ -185,5 +185,6 @@ export const simulations = {
   "simulate-outage": { flags: "--outage", share: 2, fullSeeds: 200 },
   "simulate-workflows": { flags: "--workflows", share: 2, fullSeeds: 200 },
   "simulate-deaths": { flags: "--deaths", share: 2, fullSeeds: 300 },
+  "simulate-archive": { flags: "--archive", share: 1, fullSeeds: 1_000 },
   power: { flags: "", share: 1, fullSeeds: 3_000, isOfOneNode: true },
 };

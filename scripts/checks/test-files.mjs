@@ -89,6 +89,7 @@ export const slowUnitFiles = filesOf(`
   server/follower server/forwarding server/gateway server/http/access server/http/api-page
   server/http/events server/members server/resp/bounds server/resp/bursts server/resp/redis-habits
   server/resp/takes server/status/health server/status/spread-status server/transcripts
+  simulator/archive simulator/archive-month
   simulator/cluster simulator/database simulator/deaths simulator/documents simulator/handlers
   simulator/workflows simulator/workload state/checkpoint-store-crash stored values/cluster values/compaction
   values/derived wal/crash-points wal/retire
