@@ -7,7 +7,7 @@
  * shutdown.ts has the work that goes with the last three phases.
  */
 import { must } from "../base/assert.ts";
-import { TrubaError, errorText } from "../base/errors.ts";
+import { type ErrorCode, TrubaError, errorText } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
 
 export type Phase = "starting" | "serving" | "draining" | "stopped" | "failed";
@@ -22,6 +22,11 @@ const nextPhase: Readonly<Record<Phase, Readonly<Record<PhaseEvent, Phase | null
   draining: { serve: null, drain: "draining", stop: "stopped" },
   stopped: { serve: null, drain: "stopped", stop: "stopped" },
   failed: { serve: "failed", drain: "failed", stop: "failed" },
+};
+
+const stopReasons: Partial<Record<ErrorCode, string>> = {
+  BADCONFIG: "its configuration was rejected",
+  DATALOCKED: "it no longer owns its data directory or archive",
 };
 
 export class NodeLifecycle {
@@ -69,10 +74,9 @@ export class NodeLifecycle {
     if (this.#phase === "failed") return false;
     this.#phase = "failed";
     this.#failure = error;
-    const isRefused = error instanceof TrubaError && error.code === "BADCONFIG";
-    const why = isRefused
-      ? "its configuration was rejected"
-      : "it can no longer make writes durable";
+    const why =
+      (error instanceof TrubaError ? stopReasons[error.code] : undefined) ??
+      "it can no longer make writes durable";
     this.#logger.error({ error: errorText(error) }, `stopping the node: ${why}`);
     this.#onRefusal();
     return true;

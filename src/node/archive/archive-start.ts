@@ -114,7 +114,12 @@ class EmptyStart {
       await this.#chain.read(0);
     }
     if (settings.restore) this.#alive = this.#sendAlive();
-    if (this.#chain.last?.served === 0) return;
+    if (this.#chain.last?.served === 0) {
+      // A mistyped prefix, or a volume that is not mounted, looks like a first start.
+      const text = `the archive ${settings.store.name} has no data to restore; beginning a new database`;
+      if (settings.restore) this.#environment.logger.warn({}, text);
+      return;
+    }
     settings.onWaiting?.();
     try {
       await restoreAtStart(this.#environment, { store: settings.store, directory });

@@ -78,6 +78,7 @@ export class Archive {
 
   turnEnded(): void {
     const mode = this.#mode;
+    this.#bases?.checkSpace();
     if (!("backlog" in mode)) return;
     if (!this.#node.engine.isAlone) return this.#joinCluster();
     const shipper = mode.name === "continuous" ? mode.shipper : undefined;

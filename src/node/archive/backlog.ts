@@ -10,6 +10,13 @@ import type { LogCursor } from "../../wal/log-cursor.ts";
 import type { Wal } from "../../wal/wal.ts";
 import type { ArchiveState } from "./archive-state.ts";
 
+export const runningShortText = "the disk was running short";
+
+/** Whether the disk will soon refuse new data. */
+export function isRunningShort({ spareBytes, segmentBytes }: Wal): boolean {
+  return spareBytes < limits.archiveSpareSegmentsCount * segmentBytes;
+}
+
 export class Backlog {
   readonly #environment: Environment;
   readonly #wal: Wal;
@@ -90,12 +97,11 @@ export class Backlog {
 
   /** Why the hold must be dropped. Unless `isStuck`, the next piece will soon move it. */
   reasonToDrop(isStuck: boolean): string | undefined {
-    const { heldSegments, spareBytes, segmentBytes, damagedSegment } = this.#wal;
+    const { heldSegments, damagedSegment } = this.#wal;
     if (heldSegments === 0) return undefined;
     if (heldSegments > limits.archiveHeldSegmentsMaxCount)
       return `more than ${limits.archiveHeldSegmentsMaxCount} segments were waiting for it`;
-    const isShort = spareBytes < limits.archiveSpareSegmentsCount * segmentBytes;
-    if (isShort && (isStuck || heldSegments > 1)) return "the disk was running short";
+    if (isRunningShort(this.#wal) && (isStuck || heldSegments > 1)) return runningShortText;
     if (isStuck && damagedSegment !== undefined) return "a segment of the log was damaged";
     const offMs = this.#environment.clock.wallMs() - (this.#state.current.offSinceMs ?? Infinity);
     if (offMs < limits.archiveOffMaxMs) return undefined;

@@ -1,7 +1,7 @@
 /** Uploads one base at a time, and deletes what has expired after each. */
 import { assert } from "../../base/assert.ts";
 import type { Environment } from "../../base/environment.ts";
-import { TrubaError, asError } from "../../base/errors.ts";
+import { TrubaError, asError, systemErrorCode } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import type { ObjectStore } from "../../base/objects/object-store.ts";
 import { RetryingStore } from "../../base/objects/retrying-store.ts";
@@ -18,6 +18,7 @@ import type { Identity } from "../identity/identity.ts";
 import { isOperational } from "./archive-errors.ts";
 import { type Base, type PieceHeader, baseKey, encodeObject, partKey } from "./archive-format.ts";
 import type { ArchiveSettings } from "./archive-options.ts";
+import { isRunningShort, runningShortText } from "./backlog.ts";
 import type { StoredPiece } from "./piece-chain.ts";
 import { deleteExpired, deleteUnfinished, hasAllParts } from "./retention.ts";
 
@@ -51,6 +52,8 @@ export class BaseUploads {
   readonly #settings: ArchiveSettings;
   readonly #store: ObjectStore;
   #running: { readonly stop: AbortController; readonly ended: Promise<void> } | undefined;
+  /** Whether the running base keeps files, and began on a disk that was not short. */
+  #mayFillDisk = false;
   #failuresCount = 0;
   #notBeforeMs = -Infinity;
 
@@ -87,6 +90,12 @@ export class BaseUploads {
     this.#running?.stop.abort(new TrubaError("STOPPED", "the base was abandoned"));
   }
 
+  /** A slow base keeps files that the node no longer needs. They must not stop its writes. */
+  checkSpace(): void {
+    if (this.#mayFillDisk && isRunningShort(this.#node.wal))
+      this.#running?.stop.abort(new TrubaError("DISKFULL", runningShortText));
+  }
+
   async settled(): Promise<void> {
     await this.#running?.ended;
   }
@@ -108,7 +117,7 @@ export class BaseUploads {
       this.retentionFailure = undefined;
     } catch (error) {
       if (!isOperational(error)) return this.#node.fail(asError(error));
-      if (signal.aborted) return;
+      if (signal.aborted && systemErrorCode(error) !== "DISKFULL") return;
       if (base === undefined) {
         const range = backoffRange(limits.archiveBaseRetryFirstMs, limits.archiveBaseRetryMaxMs);
         this.#notBeforeMs = clock.monotonicMs() + backoffDelayMs(range, ++this.#failuresCount, 1);
@@ -129,7 +138,10 @@ export class BaseUploads {
       if (!(error instanceof TrubaError) || error.code !== "BADCONFIG") throw error;
     });
     if (!isTimed) await this.#untilApplied(signal);
-    const { summary, partsCount } = await this.#uploadParts(number, signal);
+    this.#mayFillDisk = !isRunningShort(this.#node.wal);
+    const { summary, partsCount } = await this.#uploadParts(number, signal).finally(() => {
+      this.#mayFillDisk = false;
+    });
     const { createdAtMs: startMs, bytes, sha256, damagedValues } = summary;
     const uploadedMs = clock.wallMs();
     // Partitions and documents were cut at different moments. Only these pieces make them a prefix.

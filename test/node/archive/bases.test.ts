@@ -40,6 +40,26 @@ suite("the bases of an archive", () => {
     assert.deepEqual([site.keys("bases").length, machine.log], [2, ""]);
   });
 
+  test("a slow base is abandoned before the files that it keeps fill the disk", async () => {
+    const site = new Site();
+    const machine = await site.running();
+    const overwrite = async (): Promise<void> => {
+      for (let key = 0; key < 100; key++) {
+        await machine.call("record.set", { key: `${key}`, value: Buffer.alloc(20_000) });
+        await site.pass(20);
+      }
+    };
+    await overwrite();
+    await machine.stop();
+    machine.fateOf = ({ key }) => (key.startsWith("parts/") ? { answerMs: 25_000 } : {});
+    await machine.start({ tuning: often });
+    machine.files.capacityBytes -= machine.node.wal.spareBytes - 16 * segmentBytes;
+    await site.pass(limits.diskCheckEveryMs);
+    await overwrite();
+    assert.match(must(machine.report.problem), /base has failed: the disk was running short/);
+    assert.deepEqual(site.gaps, []);
+  });
+
   test("a base appears only after the pieces up to its end", async () => {
     const site = new Site();
     const machine = await site.running({ tuning: often });

@@ -16,6 +16,11 @@ suite("an empty directory with an archive", () => {
     assert.deepEqual(machine.files.paths(), []);
   });
 
+  test("it warns if there is nothing to restore, as on a volume that is not mounted", async () => {
+    const machine = await new Site().machine().start(restore);
+    assert.match(machine.log, /has no data to restore; beginning a new database/);
+  });
+
   test("it never begins empty over data, and restores it on request", async () => {
     const site = new Site();
     await (await site.running()).stop();
