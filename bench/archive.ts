@@ -41,7 +41,7 @@ const [rounds, seconds] = flags.quick ? [1, 1] : [Number(flags.rounds), Number(f
 if (!(rounds >= 1 && seconds > 0)) throw new Error("--rounds and --seconds must be above 0");
 const stores = flags.stores.split(",");
 const limitBytes = 512 * 2 ** 20;
-const { open, connect, bytes } = await loadLibrary();
+const { open, connect } = await loadLibrary();
 const arena = new Arena(flags.dir);
 const s3 = stores.includes("s3") ? await S3Server.start() : undefined;
 Object.assign(process.env, s3 && { ...s3.variables, AWS_ENDPOINT_URL_S3: s3.directEndpoint });
@@ -107,7 +107,7 @@ async function archiveOf(store: string, folder: string): Promise<string | undefi
 
 /** The clock stops when all jobs are done and archived. */
 async function jobsRound(side: Database & { store: string }, valueOf: (index: number) => Buffer) {
-  const queue = side.db.queue("jobs", { schema: bytes() });
+  const queue = side.db.queue("jobs");
   await queue.create();
   const jobs = { pushed: 0, done: 0 };
   const lags: Promise<number>[] = [];
@@ -155,7 +155,7 @@ async function backlog(store: string): Promise<string[]> {
   const [count, valueOf] = [flags.quick ? 20_000 : 500_000, numberedValues(4_000)];
   const archive = await archiveOf(store, folder);
   const side = await served("", archive, ["--max-memory", `${limitBytes}`]);
-  const queue = side.db.queue("default", { schema: bytes() });
+  const queue = side.db.queue("default");
   const startMs = performance.now();
   await times(count, (index) => queue.push(valueOf(index)));
   if (archive !== undefined) await side.archived();
@@ -170,7 +170,7 @@ async function backlog(store: string): Promise<string[]> {
     const data = join(folder, "restored");
     phases.push(await command(side.server, "restore", archive, "--data", data));
     await using restored = await open(data);
-    const copy = restored.queue("default", { schema: bytes() });
+    const copy = restored.queue("default");
     let found = 0;
     for (let after: number | undefined; found < count;) {
       const tasks = await copy.peek({ state: "waiting", count: 250, ...(after && { after }) });
