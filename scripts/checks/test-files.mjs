@@ -70,7 +70,7 @@ export const quickProcessSuites = filesOf(`
  * prints each file's time.
  */
 export const slowUnitFiles = filesOf(`
-  node/archive/reading/start-restore
+  node/archive/reading/restore-point node/archive/reading/start-restore
   cli/commands/member-removal cli/repl/routing client/attempts client/clocks
   client/documents/document-reconnect client/documents/documents client/http/reclaim
   client/lost-partition client/queues/failures client/queues/keys client/queues/tasks
