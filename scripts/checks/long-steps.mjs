@@ -35,6 +35,7 @@ export const rounds = {
   raft: { command: "test/raft-scenarios/main.ts" },
   upgrade: { command: "test/long/upgrade/main.ts" },
   outage: { command: "test/long/outage/main.ts" },
+  archive: { command: "test/long/archive/main.ts --kills # --seed @", size: [10, 40] },
   deaths: { command: "test/long/deaths/main.ts --kills # --seed @", size: [30, 100] },
   scale: { command: "test/long/scale/main.ts --rounds #", size: [1, 5] },
   examples: { command: "test/long/applications/main.ts --only example" },
