@@ -21,7 +21,9 @@ export interface Assignment {
   readonly scenario: Scenario;
   /** What the steady loads write together. */
   readonly bytesPerSecond: number;
-  readonly database: { addresses: string[] } | { directory: string; segmentBytes: number };
+  readonly database:
+    | { addresses: string[] }
+    | { directory: string; segmentBytes: number; archive?: string };
 }
 
 export interface Report {
@@ -65,7 +67,8 @@ process.exit(1);
 function openDatabase(): Promise<library.Truba | library.EmbeddedTruba> {
   if ("addresses" in database) return truba.connect(database.addresses);
   const logger = { debug() {}, info: logLine, warn: logLine, error: logLine };
-  return truba.open(database.directory, { segmentBytes: database.segmentBytes, logger });
+  const { directory, ...options } = database;
+  return truba.open(directory, { ...options, logger });
 }
 
 function logLine(fields: object, message: string): void {

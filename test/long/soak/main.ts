@@ -1,7 +1,8 @@
 /**
  * `npm run soak`: checks that a steady load has a steady cost. Each run drives one target through
  * the library, samples its processes, lets them idle, and restarts one. It fails if a figure grows,
- * if an idle node works, or if the load does not complete. It needs Linux.
+ * if an idle node works, if its archive stays behind, or if the load does not complete. It needs
+ * Linux.
  *
  *     --only cluster,spread   targets: embedded, server, cluster, spread, postgres; default all
  *     --scenarios tasks,all   see test/long/soak/scenarios.ts; default each load, two of once, all

@@ -12,6 +12,7 @@ import {
   type Fault,
   type Idling,
   type Restart,
+  judgeArchiving,
   judgeGrowth,
   judgeIdling,
   judgeRestart,
@@ -55,6 +56,7 @@ export async function play(
     await target.settle();
     await target.ask("load");
     await new Observation(target, outcome).run();
+    outcome.faults.push(...(await target.archiving()).flatMap(judgeArchiving));
     outcome.restart = await target.restart();
     outcome.faults.push(...judgeRestart(outcome.restart, logStepBytesOf(plan)));
   } catch (error) {

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { must } from "../../../src/base/assert.ts";
 import { limits } from "../../../src/base/limits.ts";
+import { present } from "../../../src/base/present.ts";
 import { testValueOptions, valuesEnvironment } from "../../support/value-options.ts";
 import { programIn } from "../../support/build.ts";
 import { eventually } from "../../support/checks.ts";
@@ -14,7 +15,7 @@ import { RunningProcess, type ServerProcess } from "../../support/processes/prog
 import type { Assignment, Report } from "./application.ts";
 import { type Subject, answerOf, sumOf } from "./sampling.ts";
 import type { Scenario } from "./scenarios.ts";
-import type { Restart } from "./verdict.ts";
+import type { Archiving, Restart } from "./verdict.ts";
 
 /** In this order, the runs of the long round fit two cores in two batches. */
 const nodeCounts = { embedded: 1, server: 1, spread: 4, cluster: 3, postgres: 2 } as const;
@@ -87,7 +88,8 @@ export class Target implements AsyncDisposable {
     const main = programIn(build);
     const serversCount = target === "embedded" ? 0 : nodeCounts[target];
     for (let n = 1; n <= serversCount; n++) {
-      const server = await this.#cluster.add({ main, environment, flags: ["--name", `n${n}`] });
+      const flags = ["--name", `n${n}`, ...(this.#archive ? ["--archive", this.#archive] : [])];
+      const server = await this.#cluster.add({ main, environment, flags });
       this.#firstCpuMs = server.cpuMs();
       const node = { directory: server.data, metrics: () => metricsOf(server) };
       this.subjects.push({ name: `n${n}`, process: server, node });
@@ -131,6 +133,25 @@ export class Target implements AsyncDisposable {
     return text === undefined ? undefined : Number(text);
   }
 
+  /** What each node reports of the archive, if the target has one. */
+  async archiving(): Promise<Archiving[]> {
+    const reports: Archiving[] = [];
+    for (const { name, node } of this.subjects) {
+      if (node === undefined || this.#archive === undefined) continue;
+      const metrics = await node.metrics();
+      const metric = (suffix: string): number => sumOf(metrics, [`truba_archive_${suffix}`]);
+      reports.push({
+        name,
+        lagSeconds: metric("lag_seconds"),
+        // The lag of a cluster is the age of its hourly backup.
+        lagMaxSeconds: this.#cluster.nodes.length > 1 ? metric("lag_limit_seconds") : 0,
+        heldBytes: metric("held_bytes"),
+        isWorking: metric("base_timestamp_seconds") > 0 && metric("failing") === 0,
+      });
+    }
+    return reports;
+  }
+
   /** Kills the last node, so that it must replay its log, and starts it again. */
   async restart(): Promise<Restart> {
     const server = this.#cluster.nodes.at(-1);
@@ -158,6 +179,13 @@ export class Target implements AsyncDisposable {
     await this.#database?.[Symbol.asyncDispose]();
   }
 
+  /** It lies outside the sampled directories, because it grows for a week. An old build has none. */
+  get #archive(): string | undefined {
+    const { target, build } = this.#plan;
+    const isSupported = target !== "postgres" && existsSync(join(build, "src", "node", "archive"));
+    return isSupported ? join(this.#cluster.directory.path, "archive") : undefined;
+  }
+
   get #embeddedDirectory(): string {
     return join(this.#cluster.directory.path, "embedded");
   }
@@ -171,7 +199,11 @@ export class Target implements AsyncDisposable {
     const { target, build, scenario } = this.#plan;
     const database =
       target === "embedded"
-        ? { directory: this.#embeddedDirectory, segmentBytes: segmentBytesOf(this.#plan) }
+        ? {
+            directory: this.#embeddedDirectory,
+            segmentBytes: segmentBytesOf(this.#plan),
+            ...present({ archive: this.#archive }),
+          }
         : { addresses: this.#cluster.nodes.map(({ address }) => address) };
     const bytesPerSecond = bytesPerSecondOf(this.#plan);
     const assignment: Assignment = { build, scenario, bytesPerSecond, database };

@@ -1,7 +1,13 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { FigureName } from "./figures.ts";
-import { type Conditions, judgeGrowth, judgeIdling, judgeRestart } from "./verdict.ts";
+import {
+  type Conditions,
+  judgeArchiving,
+  judgeGrowth,
+  judgeIdling,
+  judgeRestart,
+} from "./verdict.ts";
 
 const mebibyte = 2 ** 20;
 const segmentBytes = 16 * mebibyte;
@@ -65,6 +71,13 @@ describe("the soak's verdict", () => {
     assert.deepEqual(judgeIdling(calm), []);
     for (const work of [{ rounds: 1 }, { logBytes: 1 }, { diskBytes: 40_960 }, { cpuPercent: 30 }])
       assert.equal(judgeIdling({ ...calm, ...work }).length, 1);
+  });
+
+  it("requires an archive to catch up", () => {
+    const calm = { name: "n1", lagSeconds: 0, lagMaxSeconds: 0, heldBytes: 0, isWorking: true };
+    assert.deepEqual(judgeArchiving(calm), []);
+    for (const fault of [{ lagSeconds: 0.1 }, { heldBytes: 1 }, { isWorking: false }])
+      assert.equal(judgeArchiving({ ...calm, ...fault }).length, 1);
   });
 
   it("judges a restart by its CPU time", () => {

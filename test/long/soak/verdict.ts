@@ -23,6 +23,16 @@ export interface Idling {
   readonly cpuPercent: number;
 }
 
+/** A node's archive after the idle phase. */
+export interface Archiving {
+  readonly name: string;
+  readonly lagSeconds: number;
+  readonly lagMaxSeconds: number;
+  readonly heldBytes: number;
+  /** Whether it has a base, and no lasting problem. */
+  readonly isWorking: boolean;
+}
+
 /** The time until a node is ready. CPU time is judged, because the machine may be busy. */
 export interface Restart {
   readonly firstCpuMs: number;
@@ -98,6 +108,16 @@ export function judgeIdling({ name, rounds, logBytes, diskBytes, cpuPercent }: I
   if (cpuPercent > idleCpuMaxPercent)
     faults.push({ text: `${idle} used ${cpuPercent.toFixed(0)} % of a core` });
   return faults;
+}
+
+/** The archive of an idle node has caught up. */
+export function judgeArchiving(archiving: Archiving): Fault[] {
+  const { name, lagSeconds, lagMaxSeconds, heldBytes, isWorking } = archiving;
+  if (!isWorking) return [{ text: `${name}: its archive is failing, or has no base` }];
+  if (lagSeconds <= lagMaxSeconds && heldBytes === 0) return [];
+  return [
+    { text: `${name}: its archive still lags by ${lagSeconds} s, and holds ${heldBytes} bytes` },
+  ];
 }
 
 /** A restart after the load may take as long as the first start, plus the replay of a short log. */
