@@ -5,6 +5,7 @@ import { chance, randomBelow } from "../../src/base/random.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import type { ArchiveOptions, ArchiveReport } from "../../src/node/archive/archive-options.ts";
 import { isConfirmed } from "../../src/node/identity/identity.ts";
+import { compress } from "../../src/node/archive/compression.ts";
 import { Node } from "../../src/node/node.ts";
 import { operationNumbers } from "../disk-faults.ts";
 import { pick } from "../draws.ts";
@@ -12,7 +13,7 @@ import { ProcessClock } from "../process-clock.ts";
 import type { SimulatedFileSystem } from "../simulated-file-system.ts";
 import { SimulatedNetwork } from "../simulated-network.ts";
 import { type CallFate, SimulatedStore, type StoreCall } from "../simulated-store.ts";
-import { type ArchiveWorld, directory, gzip, segmentBytes } from "./archive-world.ts";
+import { type ArchiveWorld, directory, segmentBytes } from "./archive-world.ts";
 
 export type StartFlags = Pick<ArchiveOptions, "restore" | "claim"> | "off";
 
@@ -123,7 +124,7 @@ export class ArchiveProcess {
     const store = new SimulatedStore(time, { objects, client: clock });
     store.pageCount = shape.pageCount;
     store.fateOf = (call) => this.#fateOf(call);
-    const tuning = { ...shape.tuning, gzip };
+    const tuning = { ...shape.tuning, compress };
     this.#node = await Node.open(
       { clock, random, files, network, logger },
       {

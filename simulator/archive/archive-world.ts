@@ -1,5 +1,4 @@
 /** What outlives the nodes of one seed: time, the store with its faults, and the clients' histories. */
-import { gzipSync } from "node:zlib";
 import { must } from "../../src/base/assert.ts";
 import { asError } from "../../src/base/errors.ts";
 import { chance, randomBelow } from "../../src/base/random.ts";
@@ -52,11 +51,6 @@ export const directory = "/data";
 export const segmentBytes = 32_768;
 /** How long a hanging call takes to fail, and how late a request can arrive. */
 export const hangMs = 20_000;
-
-/** The thread pool would finish at a random virtual time. */
-export async function gzip(bytes: Buffer): Promise<Buffer> {
-  return gzipSync(bytes, { level: 1 });
-}
 
 export class ArchiveWorld {
   readonly time = new SimulatedClock();

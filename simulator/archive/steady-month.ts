@@ -4,13 +4,14 @@ import { silentLogger } from "../../src/base/logger.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { type Timer, delay } from "../../src/base/time/clock.ts";
 import type { ArchiveTuning } from "../../src/node/archive/archive-options.ts";
+import { compress } from "../../src/node/archive/compression.ts";
 import { Node } from "../../src/node/node.ts";
 import { pick } from "../draws.ts";
 import { SimulatedClock } from "../simulated-clock.ts";
 import { SimulatedFileSystem } from "../simulated-file-system.ts";
 import { SimulatedNetwork } from "../simulated-network.ts";
 import { SimulatedStore } from "../simulated-store.ts";
-import { directory, gzip } from "./archive-world.ts";
+import { directory } from "./archive-world.ts";
 import type { Contents } from "./history.ts";
 import { rowSubjects, subjects } from "./subjects.ts";
 
@@ -48,7 +49,10 @@ export async function* playMonth(
   const random = new SeededRandom(1);
   const files = new SimulatedFileSystem({ clock });
   const network = new SimulatedNetwork({ clock, random });
-  const archive = { store: new SimulatedStore(clock, { objects }), tuning: { ...tuning, gzip } };
+  const archive = {
+    store: new SimulatedStore(clock, { objects }),
+    tuning: { ...tuning, compress },
+  };
   const node = await clock.drive(
     Node.open(
       { clock, random, files, network, logger: silentLogger },

@@ -12,6 +12,7 @@ import type { FileSystem } from "../base/files/file-system.ts";
 import { silentLogger } from "../base/logger.ts";
 import { isError } from "../base/realm.ts";
 import { shellWord } from "../base/shell-word.ts";
+import { namesArchive } from "./archive/archive-errors.ts";
 import { ArchiveState, type StoredState } from "./archive/archive-state.ts";
 import { isConfirmed, readIdentity } from "./identity/identity.ts";
 
@@ -28,7 +29,7 @@ export function withDamageRemedy(
   if (!isUnreadable && !isDamage) return error;
   const archive = storedArchive(environment, directory);
   // The steps below would send the operator to a directory that is sound, or empty.
-  if (error.message.includes("the archive ")) return error;
+  if (namesArchive(error.message)) return error;
   if (archive?.awaitsBase && !isConfirmed(files, directory)) return error;
   const rejoin = `In a cluster whose other members are ready, run "${moveAsideCommand(files, directory)}" and start again with --join`;
   const steps = [

@@ -94,6 +94,11 @@ export function isOperational(error: unknown): boolean {
   return error instanceof TrubaError || /^E[A-Z]+$/.test(systemErrorCode(error) ?? "");
 }
 
+/** Whether the message is about damage of the archive, and not of the data directory. */
+export function namesArchive(message: string): boolean {
+  return message.includes("the archive ");
+}
+
 export function timeText(wallMs: number): string {
   return new Date(wallMs).toISOString();
 }

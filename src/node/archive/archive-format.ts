@@ -1,7 +1,7 @@
 /**
  * The objects of an archive (docs/inside/archive-format.md). Numbers are little-endian.
  *
- *     log/N       a piece: a header, then the next entries of the node's log as gzip
+ *     log/N       a piece: a header, then the next entries of the node's log, in Brotli
  *     parts/N-K   part K, from 1, of an ordinary backup that began after piece N
  *     bases/N     a header, which is written when that backup can be restored
  *
@@ -10,11 +10,9 @@
  *     entry    0  u32 group   4  u32 bytes of the body   8  u64 index   16  u64 term   24  body
  */
 import { createHash } from "node:crypto";
-import { gunzipSync } from "node:zlib";
 import { readU64, writeU64 } from "../../base/bytes.ts";
 import { checksum } from "../../base/checksum.ts";
 import { TrubaError, errorText } from "../../base/errors.ts";
-import { limits } from "../../base/limits.ts";
 import { documentsWalGroup } from "../../documents/storage/journal.ts";
 import { sealedAtMs } from "../../documents/storage/journal-batch.ts";
 import { fromStoredBody } from "../../log/raft/stored-entry.ts";
@@ -22,6 +20,7 @@ import { batchHeaderBytes, readBatchHeader } from "../../partition/batch.ts";
 import { entryKinds } from "../../raft/vocabulary.ts";
 import { isCount, isObject } from "../../state/checked-json.ts";
 import type { GroupEntry, LogCursor } from "../../wal/log-cursor.ts";
+import { decompress } from "./compression.ts";
 
 const magic = Buffer.from("TrubaArc", "latin1");
 const archiveFormat = 1;
@@ -45,7 +44,7 @@ export interface PieceHeader {
   readonly kind: PieceKind;
   /** From 1, without holes. */
   readonly number: number;
-  /** The SHA-256 of the previous piece, in hexadecimal. Empty in piece 1. */
+  /** The SHA-256 of the previous piece's header, in hexadecimal. Empty in piece 1. */
   readonly previous: string;
   /** The number of the piece that began this history. */
   readonly history: number;
@@ -128,8 +127,10 @@ function digits(number: number): string {
   return String(number).padStart(12, "0");
 }
 
+/** The entries enter it through the header's checksum, which is eight times as fast. */
 export function hashOf(piece: Buffer): string {
-  return createHash("sha256").update(piece).digest("hex");
+  const header = piece.subarray(0, jsonAt + piece.readUInt32LE(12));
+  return createHash("sha256").update(header).digest("hex");
 }
 
 export function encodeObject(header: PieceHeader | Base, body: Buffer = Buffer.alloc(0)): Buffer {
@@ -180,7 +181,7 @@ export function* decodeEntries({ header, body }: Piece): Generator<GroupEntry, v
   const key = pieceKey(header.number);
   let bytes: Buffer;
   try {
-    bytes = gunzipSync(body, { maxOutputLength: limits.archiveObjectMaxBytes });
+    bytes = decompress(body);
   } catch (error) {
     throw damagedObject(key, errorText(error));
   }

@@ -1,7 +1,7 @@
 /** The settings of a node's archive, and what it reports. */
-import { gzip } from "node:zlib";
 import { limits } from "../../base/limits.ts";
 import type { ObjectStore } from "../../base/objects/object-store.ts";
+import { compressInThreadPool } from "./compression.ts";
 
 export interface ArchiveOptions {
   readonly store: ObjectStore;
@@ -19,7 +19,7 @@ export interface ArchiveOptions {
   readonly singleWriter?: boolean | undefined;
   /** Called before a start waits for another writer, a restore or a first base. */
   readonly onWaiting?: (() => void) | undefined;
-  /** For tests. A simulated clock needs a `gzip` that does not use the thread pool. */
+  /** For tests. */
   readonly tuning?: Partial<ArchiveTuning> | undefined;
 }
 
@@ -28,7 +28,7 @@ export interface ArchiveTuning {
   readonly partBytes: number;
   readonly baseMinBytes: number;
   readonly basePiecesCount: number;
-  readonly gzip: (bytes: Buffer) => Promise<Buffer>;
+  readonly compress: (bytes: Buffer) => Buffer | Promise<Buffer>;
 }
 
 export type ArchiveSettings = ReturnType<typeof settingsOf>;
@@ -75,15 +75,7 @@ export function settingsOf(options: ArchiveOptions) {
     partBytes: limits.archivePieceBytes as number,
     baseMinBytes: limits.archiveBaseMinBytes as number,
     basePiecesCount: limits.archiveBasePiecesCount as number,
-    gzip: gzipInThreadPool,
+    compress: compressInThreadPool,
     ...options.tuning,
   };
-}
-
-function gzipInThreadPool(bytes: Buffer): Promise<Buffer> {
-  // Each chunk of output waits for a turn of the event loop, so one must hold it all.
-  const options = { level: 1, chunkSize: bytes.length + 16_384 };
-  return new Promise((resolve, reject) => {
-    gzip(bytes, options, (error, result) => (error === null ? resolve(result) : reject(error)));
-  });
 }

@@ -191,7 +191,7 @@ export class HistoryWriter {
       cursor,
       digests: isSound && !isFull ? digests : undefined,
     };
-    const body = entries.length > 0 ? await settings.gzip(plain) : undefined;
+    const body = entries.length > 0 ? await settings.compress(plain) : undefined;
     return { ...this.#chain.prepare(fields, body), isFull, hasBase, gapsCount };
   }
 

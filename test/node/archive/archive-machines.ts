@@ -1,5 +1,5 @@
 /** Simulated machines that share one archive. Their data is a queue of numbered tasks. */
-import { gzipSync } from "node:zlib";
+import { compress } from "../../../src/node/archive/compression.ts";
 import { ProcessClock } from "../../../simulator/process-clock.ts";
 import { SimulatedClock } from "../../../simulator/simulated-clock.ts";
 import { SimulatedFileSystem } from "../../../simulator/simulated-file-system.ts";
@@ -128,7 +128,7 @@ export class Machine {
       this.requestsCount++;
       return this.fateOf(call);
     };
-    const small = { gzip: async (bytes: Buffer) => gzipSync(bytes), pieceBytes: segmentBytes };
+    const small = { compress, pieceBytes: segmentBytes };
     this.#node = await Node.open(this.environment, {
       dataDirectory: "data",
       partitions: 2,

@@ -1,5 +1,5 @@
 /** Members in virtual time that share an archive, each through its own client of the store. */
-import { gzipSync } from "node:zlib";
+import { compress } from "../../../src/node/archive/compression.ts";
 import {
   type CallFate,
   SimulatedStore,
@@ -35,7 +35,7 @@ export class ArchivedMembers extends Machines {
     const { objects } = this.store;
     const store = new SimulatedStore(this.time, { objects, client: machine.clock });
     store.fateOf = (call) => this.fateOf(call);
-    const tuning = { gzip: async (bytes: Buffer) => gzipSync(bytes) };
+    const tuning = { compress };
     return { partitions: 1, archive: { store, backupEveryMs, tuning, ...settings }, ...options };
   }
 

@@ -1,6 +1,6 @@
 /** Writes, reads and damages the data of an archive's simulated machines. */
 import assert from "node:assert/strict";
-import { gzipSync } from "node:zlib";
+import { compress } from "../../../../src/node/archive/compression.ts";
 import { SimulatedStore } from "../../../../simulator/simulated-store.ts";
 import { must } from "../../../../src/base/assert.ts";
 import { TrubaError } from "../../../../src/base/errors.ts";
@@ -82,7 +82,7 @@ export function forgeLast(
 ): void {
   const { number } = must(site.pieces.at(-1));
   const piece = decodePiece(must(site.objects.get(pieceKey(number))), number);
-  const body = gzipSync(encodeEntries([...decodeEntries(piece)].flatMap(change)));
+  const body = compress(encodeEntries([...decodeEntries(piece)].flatMap(change)));
   site.objects.set(pieceKey(number), encodeObject({ ...piece.header, ...fields }, body));
 }
 
