@@ -50,9 +50,11 @@ export class ArchiveClients {
   }
 
   /** Calls `archived()`, and lets time pass until it has answered or the process has ended. */
-  async confirm(): Promise<void> {
+  async confirm(onAnswer?: () => void): Promise<void> {
     let isAnswered = false;
-    void this.#ask().then(() => (isAnswered = true));
+    void this.#ask()
+      .then(onAnswer)
+      .then(() => (isAnswered = true));
     await this.#world.until("archived()", () => isAnswered || this.process.phase === "ended");
   }
 

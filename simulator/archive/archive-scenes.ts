@@ -21,7 +21,7 @@ type Scene = (clients: ArchiveClients, world: ArchiveWorld) => Promise<ArchiveCl
 export const scenes: readonly Scene[] = [
   crash,
   crash,
-  crash,
+  dieConfirmed,
   stopAndStart,
   rest,
   rest,
@@ -129,13 +129,14 @@ async function runShort(clients: ArchiveClients, world: ArchiveWorld): Promise<A
   await world.pass(2_000);
   history.allowGap(world.time.wallMs());
   world.store = "faulty";
-  return pick(world.random, [crash, loseDisk, stopAndStart, confirm])(next, world);
+  return pick(world.random, [crash, loseDisk, stopAndStart, dieConfirmed])(next, world);
 }
 
-async function confirm(clients: ArchiveClients, world: ArchiveWorld): Promise<ArchiveClients> {
-  await clients.confirm();
+/** What `archived()` confirms must be in the store at that very moment. */
+async function dieConfirmed(clients: ArchiveClients, world: ArchiveWorld): Promise<ArchiveClients> {
+  await clients.confirm(() => clients.process.kill());
   await judgeRestore(world, Infinity);
-  return clients;
+  return restart(clients, world);
 }
 
 function restartAtOnce(clients: ArchiveClients, world: ArchiveWorld): Promise<ArchiveClients> {
