@@ -81,7 +81,7 @@ export const slowUnitFiles = filesOf(`
   delivery/attempts docs-api documents/departures documents/documents-crash
   documents/documents-damage documents/restored-member embedded/archive machines/item-memory
   machines/queues/queue-cost node/backup/recover node/backup/recover-damage
-  node/archive/timed-backups
+  node/archive/timed-backups node/archive/bases node/archive/outage
   node/backup/restored-members node/backup/split node/backup/spread-backup node/crash-points
   node/damage-table node/database/database-checkpoints node/install node/large-writes
   node/linear-cost node/memory-limit node/replicated node/retired node/routing/forwarding

@@ -234,6 +234,6 @@ function noOwner({ path, unreachableText }: SharedDirectory): TrubaError {
 }
 
 function noDatabase({ path }: SharedDirectory): TrubaError {
-  const text = `data directory "${path}" no longer holds a database; put one there, or restart the application to create an empty one`;
+  const text = `data directory "${path}" no longer holds a database; put one there, or restart the application to create an empty one or to restore its archive`;
   return new TrubaError("NOCONNECTION", text);
 }

@@ -68,6 +68,11 @@ export class ObjectFiles {
   ): Promise<void> {
     const path = join(this.#root, folder);
     const entries = await fs.opendir(path, { bufferSize: 1_024 }).catch(unlessMissing);
+    if (entries === undefined && this.#durable.has(path)) {
+      if (!(await exists(this.#root))) throw this.#gone();
+      // The writer now knows that the archive was emptied.
+      this.#durable.clear();
+    }
     for await (const entry of entries ?? []) {
       const { name } = entry;
       onEntry();
@@ -144,7 +149,8 @@ export class ObjectFiles {
   async #makeDirectory(path: string): Promise<void> {
     const parent = dirname(path);
     if (!(await hasDirectory(path))) {
-      this.#durable.delete(path);
+      // An object under an empty mount point would be hidden when the volume returns.
+      if (this.#durable.has(path) && path !== this.#incomplete) throw this.#gone();
       if (parent !== path && !(await hasDirectory(parent))) await this.#makeDirectory(parent);
       await fs.mkdir(path, privateModes.directory).catch((error: unknown) => {
         if (systemErrorCode(error) !== "EEXIST") throw error;
@@ -153,6 +159,11 @@ export class ObjectFiles {
     if (this.#durable.has(path)) return;
     await this.#system.syncDirectory(parent);
     this.#durable.add(path);
+  }
+
+  #gone(): TrubaError {
+    const text = `the archive ${this.#root} has disappeared; mount its volume again, or create that directory to begin a new archive`;
+    return new TrubaError("NOCONNECTION", text);
   }
 }
 

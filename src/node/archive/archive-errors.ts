@@ -1,5 +1,6 @@
 /** The refusals that keep two writers apart, with their remedies. */
 import { TrubaError, systemErrorCode } from "../../base/errors.ts";
+import { isError } from "../../base/realm.ts";
 import { shellWord } from "../../base/shell-word.ts";
 import type { PieceHeader } from "./archive-format.ts";
 import { stateName } from "./archive-state.ts";
@@ -9,6 +10,11 @@ const claimOption = "--archive-claim (claim: true in the library)";
 interface Places {
   readonly url: string;
   readonly directory: string;
+}
+
+interface WriterPlaces extends Places {
+  /** The time of the oldest write that the archive lacks. */
+  readonly sinceMs: number | undefined;
 }
 
 /** The archive belongs to another directory. No retry can change that. */
@@ -48,7 +54,7 @@ export function notEmpty({ url, directory }: Places, last: PieceHeader): Archive
 
 export function otherDatabase({ url, directory }: Places, last: PieceHeader): ArchiveRefusal {
   return new ArchiveRefusal(
-    `the archive ${url} belongs to another data directory than ${directory}, which last wrote at ${timeText(last.timeMs)}. Choose another archive. If ${directory} is to replace it, as after "truba restore", stop the other node and start once with ${claimOption}`,
+    `the archive ${url} belongs to another data directory than ${directory}, which last wrote at ${timeText(last.timeMs)}. For the archive's data, move ${directory} aside and run "truba restore ${shellWord(url)} --data ${shellWord(directory)}". For a separate database, choose another archive. Only if ${directory} is to replace the archive's data, as after that restore, stop the other node and start once with ${claimOption}`,
   );
 }
 
@@ -64,23 +70,29 @@ export function replacedCluster(url: string, last: PieceHeader): ArchiveRefusal 
   );
 }
 
-export function oldCopy(places: Places, last: PieceHeader): ArchiveRefusal {
+/** Either of the two may be the original. */
+export function otherCopy(places: WriterPlaces, last: PieceHeader): ArchiveRefusal {
   const { url, directory } = places;
   return new ArchiveRefusal(
-    `${directory} is an old copy: the archive ${url} has writes up to ${timeText(last.timeMs)} from another copy of it. ${choiceText(places)}`,
+    `another copy of ${directory} has continued the archive ${url}, up to ${timeText(last.timeMs)}. ${lackingText(places)}. Find out which copy your clients have used. ${choiceText(places)}`,
   );
 }
 
-/** `sinceMs` is the time of the oldest write that the archive lacks. */
-export function replaced(places: Places, sinceMs: number | undefined): ArchiveRefusal {
-  const { url, directory } = places;
-  const lacking =
-    sinceMs === undefined
-      ? `Any writes that were not archived are still in ${directory}`
-      : `The writes since ${timeText(sinceMs)} were not archived, and are only in ${directory}`;
+export function replaced(places: WriterPlaces): ArchiveRefusal {
+  const text = `another node has claimed the archive ${places.url}. ${lackingText(places)}. ${choiceText(places)}`;
+  return new ArchiveRefusal(text, true);
+}
+
+export function overtaken({ url, directory }: Places): ArchiveRefusal {
   return new ArchiveRefusal(
-    `another node has claimed the archive ${url}. ${lacking}; to read them, open it without the archive. ${choiceText(places)}`,
-    true,
+    `another node has claimed the archive ${url} before ${directory} served any client; move it aside, and restore the archive again`,
+  );
+}
+
+export function unknownWriter(places: Places): ArchiveRefusal {
+  const { url, directory } = places;
+  return new ArchiveRefusal(
+    `${directory}/${stateName} is damaged, so nothing shows that this directory was the last writer of the archive ${url}. ${choiceText(places)}`,
   );
 }
 
@@ -91,6 +103,8 @@ export function ignoresCondition(url: string): TrubaError {
 
 /** Whether an error comes from the store or the disk, and not from a bug. */
 export function isOperational(error: unknown): boolean {
+  // Node has no name for some errors of the system, such as an exceeded quota.
+  if (isError(error) && "syscall" in error) return true;
   return error instanceof TrubaError || /^E[A-Z]+$/.test(systemErrorCode(error) ?? "");
 }
 
@@ -101,6 +115,14 @@ export function namesArchive(message: string): boolean {
 
 export function timeText(wallMs: number): string {
   return new Date(wallMs).toISOString();
+}
+
+function lackingText({ directory, sinceMs }: WriterPlaces): string {
+  const lacking =
+    sinceMs === undefined
+      ? `Any writes that were not archived are still in ${directory}`
+      : `The writes since ${timeText(sinceMs)} were not archived, and are only in ${directory}`;
+  return `${lacking}; to read them, open it without the archive`;
 }
 
 function choiceText({ url, directory }: Places): string {

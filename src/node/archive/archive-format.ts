@@ -5,8 +5,8 @@
  *     parts/N-K   part K, from 1, of an ordinary backup that began after piece N
  *     bases/N     a header, which is written when that backup can be restored
  *
- *     header   0  u8[8] "TrubaArc"   8  u32 format (1)   12  u32 bytes of the JSON
- *             16  u32 checksum of all bytes after it     20  JSON
+ *     header   0  u8[8] "TrubaArc"   8  u32 checksum of all bytes after it
+ *             12  u32 format (1)    16  u32 bytes of the JSON   20  JSON
  *     entry    0  u32 group   4  u32 bytes of the body   8  u64 index   16  u64 term   24  body
  */
 import { createHash } from "node:crypto";
@@ -24,7 +24,7 @@ import { decompress } from "./compression.ts";
 
 const magic = Buffer.from("TrubaArc", "latin1");
 const archiveFormat = 1;
-const jsonAt = 20;
+const [checksumAt, formatAt, lengthAt, jsonAt] = [8, 12, 16, 20];
 const entryHeaderBytes = 24;
 
 /**
@@ -63,6 +63,8 @@ export interface PieceHeader {
   readonly nodeId: number;
   /** The history has all writes that were acknowledged before this time, in ms since 1970. */
   readonly timeMs: number;
+  /** The last piece whose time was before that of its predecessor, or 0. */
+  readonly rewound: number;
   /** Where the next piece continues in the writer's log. */
   readonly cursor?: LogCursor | undefined;
   /** For each partition, a position that the history has reached, and the digest there. */
@@ -129,16 +131,16 @@ function digits(number: number): string {
 
 /** The entries enter it through the header's checksum, which is eight times as fast. */
 export function hashOf(piece: Buffer): string {
-  const header = piece.subarray(0, jsonAt + piece.readUInt32LE(12));
+  const header = piece.subarray(0, jsonAt + piece.readUInt32LE(lengthAt));
   return createHash("sha256").update(header).digest("hex");
 }
 
 export function encodeObject(header: PieceHeader | Base, body: Buffer = Buffer.alloc(0)): Buffer {
   const json = Buffer.from(JSON.stringify(header));
   const bytes = Buffer.concat([magic, Buffer.alloc(jsonAt - magic.length), json, body]);
-  bytes.writeUInt32LE(archiveFormat, 8);
-  bytes.writeUInt32LE(json.length, 12);
-  bytes.writeUInt32LE(checksum(bytes.subarray(jsonAt)), 16);
+  bytes.writeUInt32LE(archiveFormat, formatAt);
+  bytes.writeUInt32LE(json.length, lengthAt);
+  bytes.writeUInt32LE(checksum(bytes.subarray(formatAt)), checksumAt);
   return bytes;
 }
 
@@ -210,14 +212,15 @@ export function damagedObject(key: string, reason: string): TrubaError {
 function decodeObject(bytes: Buffer, key: string): { fields: unknown; body: Buffer } {
   if (bytes.length < jsonAt || !bytes.subarray(0, magic.length).equals(magic))
     throw damagedObject(key, 'it does not begin with "TrubaArc"');
-  const format = bytes.readUInt32LE(8);
+  // Every format keeps this checksum. Damage can be worked around, but a newer format cannot.
+  if (checksum(bytes.subarray(formatAt)) !== bytes.readUInt32LE(checksumAt))
+    throw damagedObject(key, "its checksum is wrong");
+  const format = bytes.readUInt32LE(formatAt);
   if (format !== archiveFormat) {
     const text = `${key} of the archive has format ${format}, and this version reads format ${archiveFormat}; install a newer version`;
     throw new TrubaError("DATAVERSION", text);
   }
-  const end = jsonAt + bytes.readUInt32LE(12);
-  if (end > bytes.length || checksum(bytes.subarray(jsonAt)) !== bytes.readUInt32LE(16))
-    throw damagedObject(key, "its checksum is wrong");
+  const end = jsonAt + bytes.readUInt32LE(lengthAt);
   try {
     return { fields: JSON.parse(bytes.toString("utf8", jsonAt, end)), body: bytes.subarray(end) };
   } catch {
@@ -227,11 +230,11 @@ function decodeObject(bytes: Buffer, key: string): { fields: unknown; body: Buff
 
 function isPieceHeader(fields: unknown): fields is PieceHeader {
   if (!isObject(fields)) return false;
-  const { kind, number, history, served, claim, totalBytes, nodeId, timeMs } = fields;
+  const { kind, number, history, served, claim, totalBytes, nodeId, timeMs, rewound } = fields;
   const { previous, writer, clusterId, promisesAlive, cursor, digests = [], reason = "" } = fields;
   return (
     pieceKinds.some((each) => each === kind) &&
-    [number, history, served, claim, totalBytes, nodeId].every(isCount) &&
+    [number, history, served, claim, totalBytes, nodeId, rewound].every(isCount) &&
     isTime(timeMs) &&
     [previous, writer, clusterId, reason].every((each) => typeof each === "string") &&
     typeof promisesAlive === "boolean" &&

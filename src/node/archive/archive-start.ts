@@ -105,8 +105,14 @@ class EmptyStart {
 
   async run(waitMs: number): Promise<void> {
     const { directory, settings } = this.#parts;
-    const endMs = this.#environment.clock.monotonicMs() + waitMs;
-    await this.#chain.read(0);
+    const { clock, logger } = this.#environment;
+    const endMs = clock.monotonicMs() + waitMs;
+    const slow = clock.after(limits.archiveStartMaxMs, () => {
+      settings.onWaiting?.();
+      const text = "the data directory is empty; waiting for the store of its archive";
+      logger.warn({ url: settings.store.name }, text);
+    });
+    await this.#chain.read(0).finally(() => slow.cancel());
     if (!settings.singleWriter) await this.#chain.probe();
     for (let isAlive = false; ; isAlive = true) {
       await this.#untilFree(endMs, isAlive);
@@ -117,7 +123,7 @@ class EmptyStart {
     if (this.#chain.last?.served === 0) {
       // A mistyped prefix, or a volume that is not mounted, looks like a first start.
       const text = `the archive ${settings.store.name} has no data to restore; beginning a new database`;
-      if (settings.restore) this.#environment.logger.warn({}, text);
+      if (settings.restore) logger.warn({}, text);
       return;
     }
     settings.onWaiting?.();

@@ -32,13 +32,14 @@ export interface StoredState {
 }
 
 export class ArchiveState {
+  /** Whether the start has found the file damaged. It then counts as empty. */
+  readonly wasDamaged: boolean = false;
   readonly #environment: Environment;
   readonly #path: string;
   #current: StoredState = { url: "", writers: [], piece: 0 };
   #savedJson = JSON.stringify(this.#current);
   #saving: Promise<void> = Promise.resolve();
 
-  /** A damaged file counts as missing, so the archive then appears to be another's. */
   constructor(environment: Environment, directory: string) {
     const { files, logger } = environment;
     this.#environment = environment;
@@ -52,6 +53,7 @@ export class ArchiveState {
       this.#savedJson = JSON.stringify(this.#current);
     } catch (error) {
       if (!(error instanceof TrubaError)) throw error;
+      this.wasDamaged = true;
       logger.error({ error: error.message }, "ignoring the damaged state of the archive");
     } finally {
       handle.closeSync();

@@ -78,7 +78,7 @@ export class Archive {
 
   turnEnded(): void {
     const mode = this.#mode;
-    this.#bases?.checkSpace();
+    this.#bases?.giveWayIfNeeded();
     if (!("backlog" in mode)) return;
     if (!this.#node.engine.isAlone) return this.#joinCluster();
     const shipper = mode.name === "continuous" ? mode.shipper : undefined;
@@ -159,21 +159,31 @@ export class Archive {
 
   /** Sends the rest of the log, or logs what remains. */
   async close(): Promise<void> {
-    const { clock, logger } = this.#environment;
-    const { directory, state } = this.#opened;
+    const { clock } = this.#environment;
+    const { state } = this.#opened;
     const mode = this.#mode;
     if (mode.name === "continuous") {
       const { shipper, backlog } = mode;
       await shipper.close(Math.max(this.#closeEndMs - clock.monotonicMs(), this.closeMaxMs / 4));
       if (this.#node.failure === undefined) backlog.storeLag();
       const isReported = state.current.awaitsBase ?? shipper.failure instanceof ArchiveRefusal;
-      if (backlog.sinceMs !== undefined && !isReported) {
-        const text = `the writes since ${timeText(backlog.sinceMs)} are not archived; they are only in ${directory} until it is opened with the archive again`;
-        logger.warn({ cause: this.report?.problem ?? "the time for a stop has run out" }, text);
-      }
+      if (!isReported) this.#warnOfRest(shipper, backlog);
     }
     await this.#bases?.settled();
     await state.settled();
+  }
+
+  #warnOfRest({ baseAgeRatio }: Shipper, { sinceMs }: Backlog): void {
+    const { logger } = this.#environment;
+    const facts = { cause: this.report?.problem ?? "the time for a stop has run out" };
+    if (sinceMs !== undefined) {
+      const text = `the writes since ${timeText(sinceMs)} are not archived; they are only in ${this.#opened.directory} until it is opened with the archive again`;
+      const advice = ". The archive has no base, so keep it open once until db.archived() resolves";
+      logger.warn(facts, baseAgeRatio === Infinity ? text + advice : text);
+    } else if (baseAgeRatio >= 2) {
+      const text = `a new base is overdue, so the archive keeps growing; keep the database open until "truba status" shows one`;
+      logger.warn(facts, text);
+    }
   }
 
   get #otherProblem(): string | undefined {

@@ -54,6 +54,10 @@ export class BaseUploads {
   #running: { readonly stop: AbortController; readonly ended: Promise<void> } | undefined;
   /** Whether the running base keeps files, and began on a disk that was not short. */
   #mayFillDisk = false;
+  /** The monotonic time at which the upload of the present part began. */
+  #partSinceMs = Infinity;
+  /** The wall clock minus the monotonic one, at the start or the last base. */
+  #wallOffsetMs: number;
   #failuresCount = 0;
   #notBeforeMs = -Infinity;
 
@@ -62,6 +66,7 @@ export class BaseUploads {
     this.#node = node;
     this.#settings = settings;
     this.#store = new RetryingStore(settings.store, environment.clock);
+    this.#wallOffsetMs = environment.clock.wallMs() - environment.clock.monotonicMs();
   }
 
   get isRunning(): boolean {
@@ -90,10 +95,14 @@ export class BaseUploads {
     this.#running?.stop.abort(new TrubaError("STOPPED", "the base was abandoned"));
   }
 
-  /** A slow base keeps files that the node no longer needs. They must not stop its writes. */
-  checkSpace(): void {
-    if (this.#mayFillDisk && isRunningShort(this.#node.wal))
+  /** A slow base keeps files that the node no longer needs, and keeps manual backups waiting. */
+  giveWayIfNeeded(): void {
+    const { wal, backups } = this.#node;
+    if (this.#mayFillDisk && isRunningShort(wal))
       this.#running?.stop.abort(new TrubaError("DISKFULL", runningShortText));
+    if (!backups.isWaiting) return;
+    if (this.#environment.clock.monotonicMs() - this.#partSinceMs > limits.storeSilenceMaxMs)
+      this.abort();
   }
 
   async settled(): Promise<void> {
@@ -112,7 +121,10 @@ export class BaseUploads {
       plan.stored(base);
       logger.info({ url, base: base.number, bytes: base.bytes }, "the archive has a new base");
       if (base.damagedValues > 0) logger.error({ url }, incompleteText(base.damagedValues));
-      const keepFromMs = base.endMs - this.#settings.keepMs;
+      // A clock that has jumped ahead is believed only from the next base on.
+      const steadyMs = clock.monotonicMs() + this.#wallOffsetMs;
+      const keepFromMs = Math.min(base.endMs, steadyMs) - this.#settings.keepMs;
+      this.#wallOffsetMs = clock.wallMs() - clock.monotonicMs();
       await deleteExpired(this.#store, { newest: base, keepFromMs }, signal);
       this.retentionFailure = undefined;
     } catch (error) {
@@ -141,6 +153,7 @@ export class BaseUploads {
     this.#mayFillDisk = !isRunningShort(this.#node.wal);
     const { summary, partsCount } = await this.#uploadParts(number, signal).finally(() => {
       this.#mayFillDisk = false;
+      this.#partSinceMs = Infinity;
     });
     const { createdAtMs: startMs, bytes, sha256, damagedValues } = summary;
     const uploadedMs = clock.wallMs();
@@ -174,6 +187,7 @@ export class BaseUploads {
     const upload = (): Promise<boolean> => {
       bytes = 0;
       part++;
+      this.#partSinceMs = this.#environment.clock.monotonicMs();
       // Only this upload has that base's number, so an existing part is its own.
       return this.#store.create(partKey({ base, part }), Buffer.concat(chunks.splice(0)), signal);
     };

@@ -13,7 +13,15 @@ import type { Environment } from "../../base/environment.ts";
 import { errorText, isOutOfFiles } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import { type LogCursor, SegmentDamage, isBefore, readEntries } from "../../wal/log-cursor.ts";
-import { isOperational, oldCopy, otherDatabase, replaced } from "./archive-errors.ts";
+import {
+  isOperational,
+  otherCopy,
+  otherDatabase,
+  overtaken,
+  replaced,
+  timeText,
+  unknownWriter,
+} from "./archive-errors.ts";
 import {
   type Base,
   type PieceHeader,
@@ -79,7 +87,7 @@ export class HistoryWriter {
   /** The option is ignored later, or two nodes that keep it would take the archive in turns. */
   get mayClaim(): boolean {
     const { settings, state } = this.#parts;
-    return settings.claim && !state.hasWrittenTo(settings.store.name);
+    return settings.claim && !state.wasDamaged && !state.hasWrittenTo(settings.store.name);
   }
 
   /** Reads the end of the archive, and decides how to go on. */
@@ -91,7 +99,11 @@ export class HistoryWriter {
     const isOwn = last === undefined || this.#hasWritten(last);
     if (!isOwn && !this.mayClaim) throw this.#refusal(last);
     if (!settings.singleWriter) await this.#chain.probe(signal);
-    if (!isOwn) await state.save({ awaitsBase: true });
+    if (!isOwn) {
+      const text = `claiming the archive: this directory replaces its newest state, which "truba restore" still has with --at ${timeText(last.timeMs)}`;
+      this.#environment.logger.warn({ url }, text);
+      await state.save({ awaitsBase: true });
+    }
     if (last === undefined && state.hasWrittenTo(url)) backlog.drop("its objects were deleted");
     await state.addWriter({ id: writer, url }, last);
     this.base = state.current.awaitsBase ? undefined : await this.#findBase(signal);
@@ -101,7 +113,7 @@ export class HistoryWriter {
     if (this.base === undefined || last?.cursor === undefined || backlog.gap !== undefined) return;
     this.#next = "continues";
     if (this.#chain.isDamaged || last.number < this.base.lastPiece)
-      backlog.drop("its last piece was missing or damaged");
+      backlog.drop("a recent piece was missing or damaged");
     else if (last.cursor.segment < node.wal.oldestSegment)
       backlog.drop("the log no longer had the entries after its last piece");
     else node.wal.holdFrom(last.cursor.segment);
@@ -122,6 +134,11 @@ export class HistoryWriter {
     return { header, sha256, isFull, hasBase };
   }
 
+  /** Makes the next piece check that the archive is still there. */
+  checkSoon(): void {
+    this.#checkedAtMs = -Infinity;
+  }
+
   #hasWritten(piece: PieceHeader): boolean {
     const { state, node } = this.#parts;
     return state.hasWritten(piece) && [0, node.identity.nodeId].includes(piece.nodeId);
@@ -129,11 +146,13 @@ export class HistoryWriter {
 
   #refusal(last: PieceHeader): Error {
     const { settings, state, directory, backlog } = this.#parts;
-    const places = { url: settings.store.name, directory };
-    if (!state.hasWrittenTo(places.url)) return otherDatabase(places, last);
-    if (last.claim <= state.current.piece) return oldCopy(places, last);
+    const places = { url: settings.store.name, directory, sinceMs: backlog.sinceMs };
+    if (!state.hasWrittenTo(places.url))
+      return state.wasDamaged ? unknownWriter(places) : otherDatabase(places, last);
+    if (state.current.awaitsBase) return overtaken(places);
+    if (last.claim <= state.current.piece) return otherCopy(places, last);
     state.note({ isReplaced: true });
-    return replaced(places, backlog.sinceMs);
+    return replaced(places);
   }
 
   async #findBase(signal: AbortSignal): Promise<Base | undefined> {

@@ -29,6 +29,9 @@ export class PieceChain {
   readonly #own: WriterFields;
   #last: StoredPiece | undefined;
   #next = 1;
+  #isDamaged = false;
+  /** The number that the last append has found taken, until the next {@link read}. */
+  #taken = 0;
   #bases: readonly number[] = [];
 
   constructor(store: ObjectStore, own: WriterFields) {
@@ -46,9 +49,9 @@ export class PieceChain {
     return this.#next;
   }
 
-  /** Whether damaged pieces follow {@link last}. */
+  /** Whether {@link read} has come across a missing or damaged piece. */
   get isDamaged(): boolean {
-    return this.#next !== (this.last?.number ?? 0) + 1;
+    return this.#isDamaged;
   }
 
   /** The numbers of the bases, as of {@link read}. */
@@ -66,7 +69,15 @@ export class PieceChain {
       if (numbers.length === 0) numbers = await listPieces(store, first, signal);
     // The number of a base is never used again, even if its piece is lost.
     const end = Math.max(numbers.at(-1) ?? 0, newest);
+    const taken = this.#taken;
+    this.#taken = 0;
+    if (end < taken) {
+      const text = `${pieceKey(taken)} of the archive ${store.name} exists, but is not listed yet`;
+      throw new TrubaError("NOCONNECTION", text);
+    }
     this.#last = end === 0 ? undefined : await lastIntact(store, end, signal);
+    const hasHole = numbers.some((number, at) => number !== (numbers[0] ?? 0) + at);
+    this.#isDamaged = hasHole || (this.last?.number ?? 0) < end;
     this.#bases = bases;
     this.#next = end + 1;
   }
@@ -80,7 +91,9 @@ export class PieceChain {
   prepare(fields: PieceFields, body?: Buffer): NewPiece {
     const { history = 0, served = 0, claim = 0, totalBytes = 0 } = this.last ?? {};
     const inherited = { previous: this.#last?.sha256 ?? "", history, served, claim, totalBytes };
-    const header = { number: this.#next, ...inherited, ...this.#own, ...fields };
+    const isRewound = fields.timeMs < (this.last?.timeMs ?? 0) - limits.logTimeJumpMs;
+    const rewound = isRewound ? this.#next : (this.last?.rewound ?? 0);
+    const header = { number: this.#next, ...inherited, rewound, ...this.#own, ...fields };
     const bytes = encodeObject(header, body);
     return { header, bytes, sha256: hashOf(bytes) };
   }
@@ -92,7 +105,10 @@ export class PieceChain {
   async maybeAppend({ header, bytes, sha256 }: NewPiece, signal?: AbortSignal): Promise<boolean> {
     const key = pieceKey(header.number);
     const isCreated = await this.#store.create(key, bytes, signal);
-    if (!isCreated && (await this.#store.get(key, signal))?.equals(bytes) !== true) return false;
+    if (!isCreated && (await this.#store.get(key, signal))?.equals(bytes) !== true) {
+      this.#taken = header.number;
+      return false;
+    }
     this.#last = { header, sha256 };
     this.#next = header.number + 1;
     return true;

@@ -20,6 +20,8 @@ export async function deleteExpired(
     // A base from a clock that was ahead must not keep all later ones.
     if (base === undefined || base.endMs > newest.endMs) continue;
     if (base.endMs > keepFromMs) break;
+    // An earlier base may have the only intact copy of a value that is still in use.
+    if (base.damagedValues > 0 && newest.damagedValues > 0) continue;
     if (await hasAllParts(store, base, signal)) first = number;
   }
   for (const number of bases) if (number < first) await store.delete(baseKey(number), signal);

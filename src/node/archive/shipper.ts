@@ -53,6 +53,16 @@ export class Shipper {
     return this.#parts.backlog.gap === undefined ? this.#writer.base : undefined;
   }
 
+  /** The pieces since the last base, relative to those that make a new one due. */
+  get baseAgeRatio(): number {
+    const { basePiecesCount, baseMinBytes } = this.#parts.settings;
+    const { last, base } = this.#writer;
+    if (last === undefined) return 0;
+    if (base === undefined) return Infinity;
+    const bytesRatio = (last.totalBytes - base.totalBytes) / Math.max(base.bytes, baseMinBytes);
+    return Math.max(bytesRatio, (last.number - base.number) / basePiecesCount);
+  }
+
   /** Whether no piece is likely to be stored soon. */
   get isStuck(): boolean {
     const busyMs = this.#environment.clock.monotonicMs() - this.#triedAtMs;
@@ -125,6 +135,7 @@ export class Shipper {
     const closed = new TrubaError("STOPPED", "the node stopped before its writes were archived");
     const timer = this.#environment.clock.after(maxMs, () => this.stop(closed), true);
     this.#phase = "closing";
+    this.#writer.checkSoon();
     this.#failuresCount = 0;
     this.wake();
     await this.#running;
@@ -175,12 +186,8 @@ export class Shipper {
   }
 
   get #isBaseDue(): boolean {
-    const { settings, node } = this.#parts;
-    const { last, base } = this.#writer;
-    const mayBegin = this.#phase === "running" && node.failure === undefined;
-    if (!mayBegin || last === undefined || !this.#bases.canBegin) return false;
-    if (base === undefined || last.number - base.number >= settings.basePiecesCount) return true;
-    return last.totalBytes - base.totalBytes > Math.max(base.bytes, settings.baseMinBytes);
+    const mayBegin = this.#phase === "running" && this.#parts.node.failure === undefined;
+    return mayBegin && this.#bases.canBegin && this.baseAgeRatio >= 1;
   }
 
   #sleep(maxMs: number): Promise<void> {

@@ -92,9 +92,14 @@ export class Backups {
     logger.info({}, "backup completed");
   }
 
+  /** Whether a backup is waiting for a base of the archive. */
+  get isWaiting(): boolean {
+    return this.#waitingCount > 0;
+  }
+
   /** Like {@link stream}, for the archive. It waits for other backups, and may be read slowly. */
   async *streamBase(signal: AbortSignal): BackupStream {
-    while (this.#running !== undefined || this.#waitingCount > 0)
+    while (this.#running !== undefined || this.isWaiting)
       await pause(this.#environment.clock, waitCheckMs, signal);
     this.#cutter.mustRun();
     this.#running = this.#chunks();

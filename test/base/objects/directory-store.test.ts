@@ -118,3 +118,18 @@ test("calls to a hung disk fail, and occupy only two threads", async (t) => {
   disk.open();
   assert.equal(await created, true);
 });
+
+test("a volume that was unmounted is an outage, and gets no objects in its place", async () => {
+  using folder = new TemporaryDirectory();
+  const url = join(folder.path, "archive");
+  const store = openStore({ url }, clock);
+  const gone = { code: "NOCONNECTION", message: /has disappeared; mount its volume/ };
+  await store.create("log/1", bytes);
+  await fs.rename(url, `${url}.away`);
+  await assert.rejects(keysOf(store, "log"), gone);
+  await assert.rejects(store.create("log/2", bytes), gone);
+  await fs.mkdir(url);
+  await assert.rejects(store.create("log/2", bytes), gone);
+  assert.deepEqual(await keysOf(store, "log"), []);
+  assert.equal(await store.create("log/1", bytes), true, "the writer knows that it is empty");
+});

@@ -5,7 +5,7 @@ import { must } from "../../../src/base/assert.ts";
 import { limits } from "../../../src/base/limits.ts";
 import { numberOfKey } from "../../../src/node/archive/archive-format.ts";
 import { bytesOf } from "../backup/backup-world.ts";
-import { Site, denied, down, healthy, segmentBytes } from "./archive-machines.ts";
+import { Site, denied, down, hanging, healthy, segmentBytes } from "./archive-machines.ts";
 
 const often = { basePiecesCount: 4, partBytes: 1_000 };
 
@@ -30,6 +30,9 @@ suite("the bases of an archive", () => {
     const answerMs = limits.backupStallMaxMs + 1_000;
     machine.fateOf = ({ key }) => (key.startsWith("parts/") ? { answerMs } : {});
     await machine.churn(3);
+    await site.pass(answerMs - 1_000);
+    machine.fateOf = ({ key }) => (key.startsWith("parts/") ? { answerMs: 5_000 } : {});
+    await site.pass(2_000);
     const backup = bytesOf(machine.node.backups.stream());
     await machine.push(2);
     await machine.archived();
@@ -38,6 +41,32 @@ suite("the bases of an archive", () => {
     assert.ok((await site.clock.drive(backup)).length > 12_000);
     await site.pass(100);
     assert.deepEqual([site.keys("bases").length, machine.log], [2, ""]);
+  });
+
+  test("a manual backup does not wait for a base whose store hangs", async () => {
+    const site = new Site();
+    const machine = await site.running({ tuning: often });
+    machine.fateOf = ({ key }) => (key.startsWith("parts/") ? hanging() : {});
+    await machine.churn(3);
+    const maxMs = limits.storeSilenceMaxMs + 2_000;
+    assert.ok(
+      (await site.clock.drive(bytesOf(machine.node.backups.stream()), { maxMs })).length > 0,
+    );
+  });
+
+  test("processes that are too short for a base are told so, and the advice works", async () => {
+    const site = new Site();
+    const machine = await site.machine().start("off");
+    await machine.push(1);
+    await machine.stop();
+    machine.fateOf = ({ key }) => (key.startsWith("parts/") ? { answerMs: 4_000 } : {});
+    await (await machine.start()).stop();
+    assert.match(machine.log, /has no base, so keep it open once until db\.archived\(\)/);
+    await (await machine.start()).archived();
+    await machine.stop();
+    assert.deepEqual(await site.restoredTasks(), [1]);
+    for (let count = 0; count < 4; count++) await (await machine.start({ tuning: often })).stop();
+    assert.match(machine.log, /a new base is overdue/);
   });
 
   test("a slow base is abandoned before the files that it keeps fill the disk", async () => {
@@ -107,6 +136,28 @@ suite("the bases of an archive", () => {
     assert.ok(site.objects.delete("log/0-notes"));
     const firsts = ["log", "parts", "bases"].map((each) => numberOfKey(must(site.keys(each)[0])));
     assert.equal(new Set(firsts).size, 1);
+  });
+
+  test("retention keeps the last whole base while the newer ones lack a value", async () => {
+    const site = new Site();
+    const machine = await site.running();
+    const value = Buffer.alloc(9_000, "pixel");
+    await site.pass(2_000);
+    await machine.call("record.set", { key: "photo", value });
+    await machine.churn(3);
+    await machine.stop();
+    for (const path of machine.files.paths()) {
+      const at = Buffer.from(machine.files.contents(path)).indexOf("pixel");
+      if (at >= 0) machine.files.flipBit(path, at + 100, 0);
+    }
+    await machine.start({ keepMs: 1, tuning: often });
+    for (let count = 0; count < 3; count++) await machine.churn(5).then(() => site.pass(30_000));
+    assert.equal(machine.report.damagedValues, 1);
+    const copy = await (await site.restore()).start("off");
+    assert.ok(value.equals(must((await copy.call("record.get", { key: "photo" })).value)));
+    await machine.call("record.set", { key: "photo", value });
+    await machine.churn(10);
+    assert.ok(site.keys("bases").length <= 2);
   });
 
   test("keys that may not delete still archive, and the status says so", async () => {

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";
 import { limits } from "../../../src/base/limits.ts";
+import { pieceKey } from "../../../src/node/archive/archive-format.ts";
 import { segmentFile } from "../../../src/wal/segment.ts";
 import { Site, denied, down, hanging, healthy, segmentBytes } from "./archive-machines.ts";
 
@@ -209,12 +210,44 @@ suite("an archive in an outage", () => {
     assert.equal((await machine.start("off")).node.archive, undefined);
   });
 
-  test("an archive that was emptied, or lost its base or its last piece, is made whole", async () => {
+  test("a stop notices an archive that has just been emptied", async () => {
+    const site = new Site();
+    const machine = await site.running();
+    site.objects.clear();
+    await machine.stop();
+    assert.match(machine.log, /are not archived.*has no base/);
+  });
+
+  test("a store whose listing lacks a piece is asked with pauses, and reported", async () => {
+    const site = new Site();
+    const machine = await site.running();
+    const keys = [...site.objects.keys()];
+    site.objects.set(pieceKey(must(site.pieces.at(-1)).number + 1), Buffer.from("unlisted"));
+    site.objects.keys = () => keys.values();
+    await machine.push(2);
+    await site.pass(3_000);
+    assert.match(String(machine.report.problem), /exists, but is not listed/);
+    assert.ok(machine.requestsCount < 200);
+  });
+
+  test("a disk error without a known name does not stop the node", async () => {
+    const machine = await new Site().running();
+    await machine.stop();
+    const quota = Object.assign(new Error("quota"), { code: "UNKNOWN", syscall: "rename" });
+    const rename = machine.files.rename.bind(machine.files);
+    machine.files.rename = (from, to) =>
+      to.endsWith("archive.state") ? Promise.reject(quota) : rename(from, to);
+    await (await machine.start()).churn(1);
+    assert.equal(machine.report.problem, "quota");
+  });
+
+  test("an archive that was emptied, or lost its base or a recent piece, is made whole", async () => {
     const losses = [
       (site: Site) => site.objects.clear(),
       (site: Site) => site.objects.delete(must(site.keys("bases")[0])),
       (site: Site) => site.objects.delete(must(site.keys("parts")[0])),
       (site: Site) => site.objects.delete(must(site.keys("log").at(-1))),
+      (site: Site) => site.objects.delete(must(site.keys("log").at(-2))),
       (site: Site) => site.objects.get(must(site.keys("log").at(-1)))?.fill(0, 30),
     ];
     for (const [at, lose] of losses.entries()) {

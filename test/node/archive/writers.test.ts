@@ -11,6 +11,7 @@ suite("an empty directory with an archive", () => {
     const machine = new Site().machine();
     machine.fateOf = down;
     await assert.rejects(machine.start(restore), { code: "NOCONNECTION" });
+    assert.match(machine.log, /waiting for the store/);
     machine.fateOf = denied;
     await assert.rejects(machine.start(), { code: "BADCONFIG" });
     assert.deepEqual(machine.files.paths(), []);
@@ -91,8 +92,10 @@ suite("an empty directory with an archive", () => {
     for (let count = 0; count < 2; count++)
       await assert.rejects(machine.start(restore), { code: "NOCONNECTION" });
     assert.deepEqual(await site.restoredTasks(), [1]);
+    const late = machine.copy();
     machine.fateOf = healthy;
     assert.deepEqual(await (await machine.start(restore)).tasks(), [1]);
+    await assert.rejects(late.start(restore), /before data served any client; move it aside/);
   });
 
   test("a store that ignores the condition needs singleWriter, and excludes restore", async () => {
@@ -142,6 +145,10 @@ suite("a directory with data and an archive", () => {
     first.fateOf = down;
     await assert.rejects(first.start(), { code: "NOCONNECTION" });
     assert.deepEqual(await (await first.start("off")).tasks(), [1, 2]);
+    await first.stop();
+    first.files.flipBit("data/archive.state", 5, 0);
+    first.fateOf = healthy;
+    await assert.rejects(first.start({ claim: true }), /archive\.state is damaged/);
     await second.archived();
     assert.deepEqual(await site.restoredTasks(), [1, 3]);
   });
@@ -168,8 +175,13 @@ suite("a directory with data and an archive", () => {
     const afterMs = await site.moment();
     await first.stop();
     const second = await site.restore(beforeMs);
-    await assert.rejects(second.start(), /belongs to another data directory.*--archive-claim/);
+    await assert.rejects(
+      second.start(),
+      /another data directory.*move data aside.*--archive-claim/,
+    );
     await (await second.start({ claim: true })).stop();
+    const replacedMs = Date.parse(/--at (\S+Z)/.exec(second.log)?.[1] ?? "");
+    assert.deepEqual(await site.restoredTasks(replacedMs), [1, 2]);
     await second.start();
     await second.push(3);
     await second.archived();
@@ -191,7 +203,7 @@ suite("a directory with data and an archive", () => {
       await copy.push(3);
       await copy.churn(2);
       await copy.stop();
-      await assert.rejects(copy.start(), /data is an old copy.*delete data\/archive\.state/);
+      await assert.rejects(copy.start(), /another copy of data.*delete data\/archive\.state/);
       assert.deepEqual(await site.restoredTasks(), [1, 2]);
       copy.files.unlinkSync("data/archive.state");
       await copy.start({ claim: true });
@@ -206,7 +218,10 @@ suite("a directory with data and an archive", () => {
     await copy.push(2);
     await copy.archived();
     await first.push(3);
-    await assert.rejects(first.archived(), /from another copy of it/);
+    await assert.rejects(
+      first.archived(),
+      /another copy of data.*The writes since \S+ were not archived/,
+    );
     await first.push(4);
     assert.equal(first.report.state, "refused");
     assert.deepEqual(await site.restoredTasks(), [1, 2]);

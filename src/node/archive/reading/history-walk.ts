@@ -1,5 +1,6 @@
 /** Follows the pieces after a base, up to a time or to the end of their history. */
 import { TrubaError, errorText } from "../../../base/errors.ts";
+import { limits } from "../../../base/limits.ts";
 import { indicatesDamage } from "../../backup/unpacking.ts";
 import {
   type Base,
@@ -65,10 +66,38 @@ export async function walkHistory(
       const text = `${pieceKey(header.number)} of the archive cannot be replayed: ${errorText(error)}`;
       return ending(new TrubaError("DATADAMAGED", text, { cause: error }));
     }
-    [number, sha256, timeMs] = [header.number, piece.sha256, Math.max(timeMs, header.timeMs)];
+    [number, sha256, timeMs] = [header.number, piece.sha256, Math.max(base.endMs, header.timeMs)];
     if (!isWhole) break;
   }
   return ending();
+}
+
+/**
+ * Returns the piece up to which a restore includes all. If the writer's clock was set back, its
+ * pieces pass `atMs` more than once. The shortest such step is the one that no jump has caused.
+ */
+export async function wholeThroughOf(
+  { store, end, last }: ArchiveContents,
+  base: Base,
+  atMs: number,
+): Promise<number> {
+  const rewound = last instanceof TrubaError ? 0 : last.rewound;
+  let best = { number: base.lastPiece, stepMs: Infinity };
+  let previous = { number: base.lastPiece, timeMs: base.endMs };
+  if (atMs === Infinity || base.isTimed || rewound <= base.lastPiece) return best.number;
+  const stepTo = (timeMs: number): void => {
+    const stepMs = timeMs - previous.timeMs;
+    if (previous.timeMs <= atMs && stepMs < best.stepMs) best = { number: previous.number, stepMs };
+  };
+  for await (const piece of fetchPieces(store, { ...base, number: base.lastPiece }, end)) {
+    if (piece instanceof TrubaError || piece.header.history !== base.history) break;
+    const { number, timeMs } = piece.header;
+    if (timeMs > atMs) stepTo(timeMs);
+    previous = { number, timeMs };
+    if (timeMs > atMs && (number >= rewound || best.stepMs <= limits.archiveAliveEveryMs)) break;
+  }
+  stepTo(atMs);
+  return best.number;
 }
 
 /** Returns damage unless the piece follows the one whose SHA-256 is `previous`. */

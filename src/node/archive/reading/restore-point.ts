@@ -3,7 +3,13 @@ import { TrubaError } from "../../../base/errors.ts";
 import { timeText } from "../archive-errors.ts";
 import { type Base, baseKey } from "../archive-format.ts";
 import { type ArchiveContents, expired, hasExpired, newestObstacle } from "./archive-contents.ts";
-import { type Route, type WalkEnd, gapReason, walkHistory } from "./history-walk.ts";
+import {
+  type Route,
+  type WalkEnd,
+  gapReason,
+  walkHistory,
+  wholeThroughOf,
+} from "./history-walk.ts";
 import type { Replay } from "./replay.ts";
 
 /** Damage, or a missing base, keeps the wanted state from being restored. */
@@ -29,6 +35,8 @@ export class RestorePoint {
   /** The bases that ended in time, newest first. */
   readonly #bases: readonly Base[];
   readonly #failures = new Map<Base, WalkEnd>();
+  /** See `Route`. It applies to the chosen base. */
+  #wholeThrough = 0;
 
   /** `atMs` is Infinity for the newest state. */
   constructor(contents: ArchiveContents, replay: Replay, atMs: number) {
@@ -57,11 +65,12 @@ export class RestorePoint {
       throw this.#outside("before the oldest base of", [next?.endMs], lost?.message);
     if (base.isTimed && lost !== undefined && this.#atMs > base.endMs)
       throw await this.refusal(lost.message);
+    this.#wholeThrough = await wholeThroughOf(this.#contents, base, this.#atMs);
     const goesOn = "history" in last && last.history === base.history && last.timeMs >= this.#atMs;
     if (this.#atMs === Infinity || base.isTimed || goesOn || next?.history === base.history)
       return base;
     // The headers are enough to refuse a time, so that a mistake does not cost a replay.
-    const end = await walkHistory(this.#contents, this.#route(base));
+    const end = await walkHistory(this.#contents, this.#route(base, this.#wholeThrough));
     if (end.damage !== undefined || (end.reachedMs ?? 0) >= this.#atMs) return base;
     if (lost !== undefined && end.next !== undefined) throw await this.refusal(lost.message);
     const where = end.next === undefined ? "after the end of" : "in a gap of";
@@ -77,7 +86,7 @@ export class RestorePoint {
     let blockedThrough = 0;
     for (const base of bases) {
       if (base.number < blockedThrough) continue;
-      const end = await this.#replay.run({ ...this.#route(base), wholeThrough: chosen.lastPiece });
+      const end = await this.#replay.run(this.#route(base, this.#wholeThrough));
       if (end.damage === undefined) {
         if (base !== chosen)
           this.warnings.push(`${cause}; the same state was restored from ${baseKey(base.number)}`);
@@ -109,8 +118,8 @@ export class RestorePoint {
     return new Unrestorable(text, undefined);
   }
 
-  #route(base: Base): Route {
-    return { base, atMs: this.#atMs, wholeThrough: base.lastPiece };
+  #route(base: Base, wholeThrough = base.lastPiece): Route {
+    return { base, atMs: this.#atMs, wholeThrough };
   }
 
   #outside(where: string, nearest: readonly (number | undefined)[], reason?: string): TrubaError {
