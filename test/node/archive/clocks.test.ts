@@ -29,14 +29,15 @@ for (const [name, jumpMs] of Object.entries({ ahead: dayMs, behind: -dayMs }))
     await assert.rejects(site.restore(await momentAfterPiece(site)), /after the end/);
   });
 
-test("a base from a clock that is weeks ahead deletes no promised moment", async () => {
-  const site = new Site();
-  const machine = await site.running(frequentBases);
-  const firstMs = await site.moment();
-  await archiveTasks(site, machine, [2, 3, 4, 5]);
-  const last = site.keys("bases").at(-1);
-  machine.environment.clock.jumpWall(30 * dayMs);
-  await archiveTasks(site, machine, [6, 7, 8]);
-  assert.notEqual(site.keys("bases").at(-1), last);
-  assert.deepEqual(await site.restoredTasks(firstMs), [1]);
-});
+for (const [name, jumpMs] of Object.entries({ ahead: 30 * dayMs, behind: -30 * dayMs }))
+  test(`a base from a clock that is weeks ${name} leaves the earlier moments as they were`, async () => {
+    const site = new Site();
+    const machine = await site.running(frequentBases);
+    const firstMs = await site.moment();
+    await archiveTasks(site, machine, [2, 3, 4, 5]);
+    const last = site.keys("bases").at(-1);
+    machine.environment.clock.jumpWall(jumpMs);
+    await archiveTasks(site, machine, [6, 7, 8]);
+    assert.notEqual(site.keys("bases").at(-1), last);
+    assert.deepEqual(await site.restoredTasks(firstMs), [1]);
+  });

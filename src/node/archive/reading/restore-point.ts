@@ -46,7 +46,12 @@ export class RestorePoint {
     this.#contents = contents;
     this.#replay = replay;
     this.#atMs = atMs;
-    this.#bases = contents.bases.filter(({ endMs }) => endMs <= atMs).toReversed();
+    const bases = contents.bases.filter(({ endMs }) => endMs <= atMs).toReversed();
+    // A base from a clock that was behind has writes after the time that it shows.
+    this.#bases =
+      atMs === Infinity
+        ? bases
+        : bases.toSorted((a, b) => b.history - a.history || b.endMs - a.endMs);
   }
 
   /** Rejects with {@link Unrestorable}, or with TrubaError BADVALUE if the archive lacks the time. */
