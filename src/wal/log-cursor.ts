@@ -35,14 +35,14 @@ export function isBefore(cursor: LogCursor, other: LogCursor): boolean {
 }
 
 /**
- * The caller must hold the segments. The log may be closed. Rejects with TrubaError DATADAMAGED or a
- * system error.
+ * Resolves with the place at which it has stopped. A body is valid only during `onEntry`. The caller
+ * must hold the segments. The log may be closed. Rejects with TrubaError DATADAMAGED or a system error.
  */
 export async function readEntries(
   { files, directory, nodeId }: LogFiles,
   { from, to, maxBytes }: LogRange,
-): Promise<{ entries: GroupEntry[]; cursor: LogCursor }> {
-  const entries: GroupEntry[] = [];
+  onEntry: (entry: GroupEntry) => void,
+): Promise<LogCursor> {
   const salt = saltOf(nodeId);
   let cursor = from;
   let leftBytes = maxBytes;
@@ -67,14 +67,14 @@ export async function readEntries(
           if (kind === kinds.link) cursor = { segment: index, offset: segmentHeaderBytes };
           if (kind !== kinds.entry) continue;
           const body = window.view(offset + recordHeaderBytes, bodyBytes);
-          entries.push({ group, index, term, body });
+          onEntry({ group, index, term, body });
         }
       }
     } finally {
       handle.closeSync();
     }
   }
-  return { entries, cursor };
+  return cursor;
 }
 
 export class SegmentDamage extends TrubaError {
@@ -86,11 +86,13 @@ export class SegmentDamage extends TrubaError {
   }
 }
 
-/** Like `FileWindow`, but it reads off the event loop, and its views stay valid. */
+/** Like `FileWindow`, but it reads off the event loop. */
 class LoadedWindow {
   readonly #handle: FileHandle;
   readonly #limit: number;
-  #bytes: Buffer = Buffer.alloc(0);
+  #space: Buffer = Buffer.alloc(0);
+  /** The loaded part of the space. */
+  #bytes = this.#space;
   #start = 0;
   /** The end of the last view that was requested. */
   #wanted = 0;
@@ -109,7 +111,9 @@ class LoadedWindow {
   async maybeLoad(start: number): Promise<boolean> {
     if (this.#wanted <= this.#start + this.#bytes.length || this.#wanted > this.#limit)
       return false;
-    const bytes = Buffer.allocUnsafe(Math.min(this.#wanted + readBytes, this.#limit) - start);
+    const size = Math.min(Math.max(2 * (this.#wanted - start), readBytes), this.#limit - start);
+    if (this.#space.length < size) this.#space = Buffer.allocUnsafe(size);
+    const bytes = this.#space.subarray(0, size);
     const kept = this.#bytes.subarray(start - this.#start).copy(bytes);
     const read = await this.#handle.read(bytes.subarray(kept), start + kept);
     this.#bytes = bytes.subarray(0, kept + read);

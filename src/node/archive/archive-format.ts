@@ -162,19 +162,44 @@ export function decodeBase(bytes: Buffer, number: number): Base {
   return fields;
 }
 
-/** Returns the body of a piece, before compression. */
-export function encodeEntries(entries: readonly GroupEntry[]): Buffer {
-  const length = entries.reduce((sum, { body }) => sum + entryHeaderBytes + body.length, 0);
-  const bytes = Buffer.allocUnsafe(length);
-  let at = 0;
-  for (const { group, index, term, body } of entries) {
-    bytes.writeUInt32LE(group, at);
-    bytes.writeUInt32LE(body.length, at + 4);
-    writeU64(bytes, index, at + 8);
-    writeU64(bytes, term, at + 16);
-    at += entryHeaderBytes + body.copy(bytes, at + entryHeaderBytes);
+/**
+ * The body of a piece, before compression. One serves for all pieces, because a new buffer for each
+ * makes the application's whole heap be collected more often.
+ */
+export class EncodedEntries {
+  #space: Buffer = Buffer.alloc(0);
+  #length = 0;
+  #timeMs: number | undefined;
+
+  /** Valid until {@link clear}. */
+  get bytes(): Buffer {
+    return this.#space.subarray(0, this.#length);
   }
-  return bytes;
+
+  /** The time of the last entry that has one. */
+  get timeMs(): number | undefined {
+    return this.#timeMs;
+  }
+
+  add(entry: GroupEntry): void {
+    const { group, index, term, body } = entry;
+    const at = this.#length;
+    const end = at + entryHeaderBytes + body.length;
+    if (end > this.#space.length) this.#space = Buffer.concat([this.bytes], Math.ceil(1.5 * end));
+    const space = this.#space;
+    space.writeUInt32LE(group, at);
+    space.writeUInt32LE(body.length, at + 4);
+    writeU64(space, index, at + 8);
+    writeU64(space, term, at + 16);
+    body.copy(space, at + entryHeaderBytes);
+    this.#length = end;
+    this.#timeMs = timeOfEntry(entry) ?? this.#timeMs;
+  }
+
+  clear(): void {
+    this.#length = 0;
+    this.#timeMs = undefined;
+  }
 }
 
 /** Yields the entries in the order of the node's log. Throws TrubaError DATADAMAGED. */

@@ -5,7 +5,8 @@
 import { brotliCompress, brotliCompressSync, brotliDecompressSync, constants } from "node:zlib";
 import { limits } from "../../base/limits.ts";
 
-const params = { [constants.BROTLI_PARAM_QUALITY]: 0 };
+/** This quality looks back only 256 KiB. A larger window would only cost memory. */
+const params = { [constants.BROTLI_PARAM_QUALITY]: 0, [constants.BROTLI_PARAM_LGWIN]: 18 };
 
 export function compressInThreadPool(bytes: Buffer): Promise<Buffer> {
   // Each chunk of output waits for a turn of the event loop, so one must hold it all.

@@ -24,11 +24,10 @@ import {
 } from "./archive-errors.ts";
 import {
   type Base,
+  EncodedEntries,
   type PieceHeader,
   baseKey,
-  encodeEntries,
   pieceKey,
-  timeOfEntry,
 } from "./archive-format.ts";
 import { readBase, unlessDamaged } from "./archive-listing.ts";
 import type { ArchiveSettings } from "./archive-options.ts";
@@ -63,6 +62,7 @@ export class HistoryWriter {
   readonly #environment: Environment;
   readonly #parts: WriterParts;
   readonly #chain: PieceChain;
+  readonly #entries = new EncodedEntries();
   /** What the next piece does. While it is `unknown`, the end of the archive must be read first. */
   #next: "unknown" | "continues" | "begins" = "unknown";
   #pending: PendingPiece | undefined;
@@ -195,22 +195,20 @@ export class HistoryWriter {
     const end = node.wal.durableEnd;
     const digests = node.partitions.map(({ position, digest }) => [position, digest] as const);
     const isSound = node.failure === undefined;
-    const read = await this.#read({ from: must(last.cursor), to: end });
-    if (read === undefined) return undefined;
-    const { entries, cursor } = read;
+    const cursor = await this.#read({ from: must(last.cursor), to: end });
+    if (cursor === undefined) return undefined;
     const isFull = isBefore(cursor, end);
-    const timed = entries.findLast((entry) => timeOfEntry(entry) !== undefined);
-    const plain = encodeEntries(entries);
+    const plain = this.#entries.bytes;
     const emptyKind = isLast && !isFull ? "closed" : "alive";
     const fields: PieceFields = {
-      kind: entries.length > 0 ? "entries" : emptyKind,
-      timeMs: isFull ? Math.min(nowMs, (timed && timeOfEntry(timed)) ?? last.timeMs) : nowMs,
+      kind: plain.length > 0 ? "entries" : emptyKind,
+      timeMs: isFull ? Math.min(nowMs, this.#entries.timeMs ?? last.timeMs) : nowMs,
       served: hasBase ? last.history : last.served,
       totalBytes: last.totalBytes + plain.length,
       cursor,
       digests: isSound && !isFull ? digests : undefined,
     };
-    const body = entries.length > 0 ? await settings.compress(plain) : undefined;
+    const body = plain.length > 0 ? await settings.compress(plain) : undefined;
     return { ...this.#chain.prepare(fields, body), isFull, hasBase, gapsCount };
   }
 
@@ -230,15 +228,17 @@ export class HistoryWriter {
     return { ...this.#chain.prepare(fields), isFull: false, hasBase: false, gapsCount };
   }
 
-  /** Returns `undefined` after a gap. The segments may then have been reused during the read. */
-  async #read(range: { from: LogCursor; to: LogCursor }) {
+  /** Fills `#entries`. Returns `undefined` after a gap: the segments may have been reused meanwhile. */
+  async #read(range: { from: LogCursor; to: LogCursor }): Promise<LogCursor | undefined> {
     const { settings, directory, backlog, node } = this.#parts;
     const { files } = this.#environment;
     const log = { files, directory: `${directory}/wal`, nodeId: node.identity.nodeId };
+    const bounded = { ...range, maxBytes: settings.pieceBytes };
+    this.#entries.clear();
     try {
-      const read = await readEntries(log, { ...range, maxBytes: settings.pieceBytes });
+      const cursor = await readEntries(log, bounded, (entry) => this.#entries.add(entry));
       this.#readFailuresCount = 0;
-      return backlog.gap === undefined ? read : undefined;
+      return backlog.gap === undefined ? cursor : undefined;
     } catch (error) {
       // A failed node makes no base, so a gap would only keep the archive from being restored.
       if (!isOperational(error) || isOutOfFiles(error) || node.failure !== undefined) throw error;

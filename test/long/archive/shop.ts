@@ -89,7 +89,7 @@ export class Shop implements AsyncDisposable {
     await this.until(() => this.#acks.length >= wanted);
   }
 
-  /** Overwrites a record. Only `noiseBytes` of each MiB are random, and cost time in gzip. */
+  /** Overwrites a record. Only `noiseBytes` of each MiB are random, and take space in the archive. */
   async churn(mebibytes: number, noiseBytes = 1_000): Promise<void> {
     for (let n = 0; n < mebibytes; n++, this.churnedMebibytes++)
       await this.db.records().set("churn", Buffer.concat([randomBytes(noiseBytes)], 2 ** 20));

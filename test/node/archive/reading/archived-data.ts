@@ -11,7 +11,7 @@ import {
   decodeBase,
   decodeEntries,
   decodePiece,
-  encodeEntries,
+  EncodedEntries,
   encodeObject,
   numberOfKey,
   pieceKey,
@@ -82,7 +82,9 @@ export function forgeLast(
 ): void {
   const { number } = must(site.pieces.at(-1));
   const piece = decodePiece(must(site.objects.get(pieceKey(number))), number);
-  const body = compress(encodeEntries([...decodeEntries(piece)].flatMap(change)));
+  const entries = new EncodedEntries();
+  for (const entry of [...decodeEntries(piece)].flatMap(change)) entries.add(entry);
+  const body = compress(entries.bytes);
   site.objects.set(pieceKey(number), encodeObject({ ...piece.header, ...fields }, body));
 }
 
