@@ -2,7 +2,7 @@
  * What a continuous backup costs. See README.md for the method. With `weed` on the PATH, SeaweedFS
  * is a third side.
  *
- *     node --import tsx bench/archive.ts [--only REGEX] [--rounds 5] [--seconds 8] [--quick]
+ *     node --import tsx bench/archive.ts [--only REGEX] [--rounds 5] [--seconds 6] [--quick]
  *       [--stores directory,s3] [--dir DIR]
  *
  * Fails if jobs keep less than 0.85 of their rate with a directory, if the p99 of a lag reaches 2 s,
@@ -31,7 +31,7 @@ const { values: flags } = parseArgs({
   options: {
     only: { type: "string", default: "" },
     rounds: { type: "string", default: "5" },
-    seconds: { type: "string", default: "8" },
+    seconds: { type: "string", default: "6" },
     quick: { type: "boolean", default: false },
     stores: { type: "string", default: noS3 ? "directory" : "directory,s3" },
     dir: { type: "string" },
