@@ -19,7 +19,7 @@ function stopping(ms: number): Program {
     import { StopSignals } from "./src/cli/stop-signals.ts";
     const say = (fields, text) => console.log(text, JSON.stringify(fields));
     const signals = new StopSignals({ debug: say, info: say, warn: say, error: say }, 30_000);
-    signals.setStopProcedure(async (waitFor) => {
+    signals.setStopProcedure(async ({ waitFor }) => {
       waitFor("a slow disk");
       await new Promise((resolve) => setTimeout(resolve, ${ms}));
       return 0;
