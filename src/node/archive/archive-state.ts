@@ -25,6 +25,8 @@ export interface StoredState {
   readonly isReplaced?: true | undefined;
   /** Why the next piece must begin a new history. */
   readonly gap?: string | undefined;
+  /** Where the log was after the last gap. No archive may continue from an earlier place. */
+  readonly gapEnd?: LogCursor | undefined;
   /** The time of the oldest write that is not archived, during an outage or after a stop. */
   readonly behindSinceMs?: number | undefined;
   /** Since when the directory is opened without the option. */

@@ -116,6 +116,8 @@ export class HistoryWriter {
       backlog.drop("a recent piece was missing or damaged");
     else if (last.cursor.segment < node.wal.oldestSegment)
       backlog.drop("the log no longer had the entries after its last piece");
+    else if (isBefore(last.cursor, state.current.gapEnd ?? last.cursor))
+      backlog.drop("the log had a gap after its last piece");
     else node.wal.holdFrom(last.cursor.segment);
   }
 
@@ -259,7 +261,7 @@ export class HistoryWriter {
     if (piece < history || piece > number || number - piece >= limits.archiveStatePiecesCount)
       state.note({ piece: number });
     if (gapsCount !== backlog.gapsCount) return;
-    if (backlog.gap !== undefined) state.note({ gap: undefined });
+    if (backlog.gap !== undefined) state.note({ gap: undefined, gapEnd: cursor });
     node.wal.holdFrom(must(cursor).segment);
     if (hasBase) backlog.noteArchived(isFull ? timeMs : undefined);
   }

@@ -1,11 +1,20 @@
 /** When an archive gets a base, and what is deleted afterwards. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
+import { SimulatedStore } from "../../../simulator/simulated-store.ts";
 import { must } from "../../../src/base/assert.ts";
 import { limits } from "../../../src/base/limits.ts";
 import { numberOfKey } from "../../../src/node/archive/archive-format.ts";
 import { bytesOf } from "../backup/backup-world.ts";
-import { Site, denied, down, hanging, healthy, segmentBytes } from "./archive-machines.ts";
+import {
+  type Machine,
+  Site,
+  denied,
+  down,
+  hanging,
+  healthy,
+  segmentBytes,
+} from "./archive-machines.ts";
 
 const often = { basePiecesCount: 4, partBytes: 1_000 };
 
@@ -171,14 +180,34 @@ suite("the bases of an archive", () => {
 
   test("a document that a peer sends without its history gets a new base", async () => {
     const site = new Site();
-    const { documents } = (await site.machine().start("off")).node;
-    await site.clock.drive(documents.put("notes", '{"a":1}'));
-    await site.pass(5_000);
-    const base = JSON.stringify(must(documents.stored[0]).replica.base());
     const machine = await site.running();
-    assert.ok(await site.clock.drive(machine.node.documents.installBase("notes", base)));
+    await receiveNotes(site, machine);
+    await assertNotesArchived(site, machine);
+  });
+
+  test("it also gets one if it arrived while the directory had another archive", async () => {
+    const site = new Site();
+    const machine = await site.running();
+    await machine.stop();
+    const store = new SimulatedStore(site.clock, { objects: new Map() });
+    await machine.start({ store: Object.assign(store, { name: "other" }) });
+    await receiveNotes(site, machine);
     await machine.archived();
-    const copy = await (await site.restore()).start("off");
-    assert.equal((await site.clock.drive(copy.node.documents.read("notes"))).text, '{"a":1}');
+    await machine.stop();
+    await assertNotesArchived(site, await machine.start());
   });
 });
+
+async function receiveNotes(site: Site, machine: Machine): Promise<void> {
+  const { documents } = (await site.machine().start("off")).node;
+  await site.clock.drive(documents.put("notes", '{"a":1}'));
+  await site.pass(5_000);
+  const base = JSON.stringify(must(documents.stored[0]).replica.base());
+  assert.ok(await site.clock.drive(machine.node.documents.installBase("notes", base)));
+}
+
+async function assertNotesArchived(site: Site, machine: Machine): Promise<void> {
+  await machine.archived();
+  const copy = await (await site.restore()).start("off");
+  assert.equal((await site.clock.drive(copy.node.documents.read("notes"))).text, '{"a":1}');
+}
