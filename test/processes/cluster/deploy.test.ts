@@ -26,7 +26,8 @@ suite("deploy/", { skip: notBuilt || missing("openssl") }, () => {
   test("the Compose file's nodes form a cluster and export the metrics that the alerts use", async () => {
     await using deployment = await Deployment.install(composeNodes());
     const handler = `http://127.0.0.1:${await closedPort()}`;
-    const sections = `sessions:\n  checkout:\n    number: 1\n    handler: ${handler}\n`;
+    const archive = join(deployment.directory.path, "archive");
+    const sections = `archive: ${archive}\nsessions:\n  checkout:\n    number: 1\n    handler: ${handler}\n`;
     for (const node of deployment.nodes)
       appendFileSync(node.mapped(must(node.plan.environment["TRUBA_CONFIG"])), sections);
     await assertLifecycle(deployment);
@@ -38,8 +39,8 @@ suite("deploy/", { skip: notBuilt || missing("openssl") }, () => {
     const samples = (await response.text()).split("\n");
     for (const { alert, expr } of rules) {
       for (const [, name = "", label = ""] of expr.matchAll(/(truba_\w+)(?:\{(.*?)\})?/g)) {
-        // These exist only on PostgreSQL, or with an archive. docs.test.ts checks their names.
-        if (/^truba_(database|archive)_/.test(name)) continue;
+        // These exist only on PostgreSQL. docs.test.ts checks their names.
+        if (name.startsWith("truba_database_")) continue;
         const found = samples.filter((line) => line.split(/[ {]/)[0] === name);
         assert.ok(
           found.some((line) => line.includes(label)),
