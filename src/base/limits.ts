@@ -922,6 +922,10 @@ export const limits = {
   archiveReplayJournalBytes: 33_554_432,
   /** How many damaged objects `backup verify` names. */
   archiveDamageShownMaxCount: 100,
+  /** How many of the latest purges and deletions of queues `backup verify --json` lists. */
+  archivePurgesMaxCount: 10_000,
+  /** How many it lists without `--json`. */
+  archivePurgesShownMaxCount: 20,
 
   // Cluster
   /** Maximum partitions per cluster. Only a restore can change a cluster's partition count. */

@@ -57,8 +57,9 @@ export class Backups {
 
   /**
    * The backup starts when the stream is first read. Throws TrubaError OVERLOADED if another backup
-   * is running, but waits for a base of the archive. Also throws STOPPED, DOCUMENTDAMAGED, or any error of a linearizable read. If
-   * values are damaged, it throws DATADAMAGED after the last chunk (whole-backup.ts).
+   * is running, but waits for a base of the archive. Also throws STOPPED, DOCUMENTDAMAGED, or any
+   * error of a linearizable read. If values are damaged, it throws DATADAMAGED after the last chunk
+   * (whole-backup.ts).
    */
   async *stream(): BackupStream {
     this.#waitingCount++;

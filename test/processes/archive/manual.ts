@@ -42,9 +42,10 @@ export class Manual extends TemporaryDirectory {
     return lines.map(([, words = ""]) => words.trim().split(/ +/));
   }
 
-  async run(words: readonly string[] = []): Promise<void> {
+  async run(words: readonly string[] = []): Promise<string> {
     const ended = await run(words, { directory: this.path, environment: this.#environment });
     assert.equal(ended.code, 0, ended.stderr);
+    return ended.stdout;
   }
 
   serve([command, ...flags]: readonly string[] = []): Promise<ServerProcess> {

@@ -25,14 +25,14 @@ async function moment(): Promise<string> {
   return sleep(5, new Date().toISOString());
 }
 
-/** Runs the section's commands for the moments around `mistake`. */
+/** Runs the section's commands for the moments around `mistake`, which may name the first. */
 async function restoreAround(
   manual: Manual,
   db: EmbeddedTruba,
-  mistake: (beforeMs: number) => Promise<void>,
+  mistake: (beforeMs: number) => Promise<string | void>,
 ) {
-  const before = await moment();
-  await mistake(Date.parse(before));
+  const start = await moment();
+  const before = (await mistake(Date.parse(start))) ?? start;
   manual.replace({ "2027-01-05T09:41:00Z": before, "2027-01-05T09:41:02Z": await moment() });
   // The archive ends with its last write.
   await db.records().set("other", "work");
@@ -88,6 +88,9 @@ suite("the manual's recipe for a purged queue", { skip: notBuilt }, () => {
     await restoreAround(manual, db, async () => {
       await emails.purge();
       await eventually(async () => (await emails.count()).leased === 2);
+      await db.archived();
+      const listed = await manual.run(manual.commands(heading)[0]);
+      return must(/^purge +of queue "emails".* --at (.+)$/m.exec(listed)?.[1], listed);
     });
     slow.open();
     await untilDrained(db);
@@ -104,6 +107,19 @@ suite("the manual's recipe for a purged queue", { skip: notBuilt }, () => {
     await pushBack(manual);
     await untilDrained(db);
     assert.deepEqual(sent, all);
+  });
+
+  test("also fills a deleted queue, once it is created again", async () => {
+    using manual = new Manual();
+    await using db = await openShop(manual);
+    const emails = db.queue("emails");
+    await emails.create();
+    await emails.pushMany(["a", "b"]);
+    const deleted = await pending(db);
+    await restoreAround(manual, db, async () => void (await emails.delete()));
+    await emails.create();
+    await pushBack(manual);
+    assert.deepEqual(await pending(db), deleted);
   });
 
   test("keeps values and options, and adds only what was purged", async () => {

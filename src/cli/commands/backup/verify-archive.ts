@@ -1,4 +1,5 @@
 /** `truba backup verify` for an archive. */
+import { limits } from "../../../base/limits.ts";
 import { timeText } from "../../../node/archive/archive-errors.ts";
 import { stateName } from "../../../node/archive/archive-state.ts";
 import {
@@ -30,7 +31,7 @@ export async function runVerifyArchive(
     const store = storeOfArgument(url, values, environment.clock);
     return verifyArchive(environment, { store, directory: temporaryDirectory("-"), onProgress });
   });
-  await print(json ? jsonLine(result) : timesText(result));
+  await print(json ? jsonLine(result) : timesText(result) + purgesText(result));
   const faults = faultLines(result);
   if (faults.length > 0) {
     await outputFlushed();
@@ -56,6 +57,17 @@ function timesText({ ranges, gaps }: VerifiedArchive): string {
       return `${line}gap         ${timeText(toMs)} to ${end}: ${gap.reason}\n`;
     })
     .join("");
+}
+
+function purgesText({ purges }: VerifiedArchive): string {
+  const lines = purges
+    .slice(-limits.archivePurgesShownMaxCount)
+    .map(
+      ({ kind, queue, beforeMs }) =>
+        `${kind.padEnd(12)}of queue ${JSON.stringify(queue)}; the moment before is ${atFlag(beforeMs)}\n`,
+    );
+  if (purges.length > lines.length) lines.push("--json lists earlier purges and deletions\n");
+  return lines.join("");
 }
 
 function faultLines({ damage, incomplete, problem, ranges }: VerifiedArchive): string[] {

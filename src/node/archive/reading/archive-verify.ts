@@ -17,6 +17,7 @@ import {
 } from "./archive-contents.ts";
 import { type WalkEnd, chained, gapReason } from "./history-walk.ts";
 import { fetchPieces } from "./object-fetching.ts";
+import { type Purge, PurgeList } from "./purge-list.ts";
 import { Replay } from "./replay.ts";
 import { lastTimeOf } from "./restore-point.ts";
 
@@ -49,6 +50,8 @@ export interface VerifiedArchive {
   /** Oldest first. */
   readonly ranges: readonly TimeRange[];
   readonly gaps: readonly TimeGap[];
+  /** The latest ones that a restore can precede, oldest first. */
+  readonly purges: readonly Purge[];
   /** Describes each missing or damaged object, up to a limit. */
   readonly damage: readonly string[];
   /** The bases that lack values. */
@@ -76,7 +79,8 @@ export async function verifyArchive(
 ): Promise<VerifiedArchive> {
   const contents = await readContents(options.store, environment.clock);
   const { damagedBases, end, last } = contents;
-  const runs = await replayAll(environment, contents, options);
+  const purges = new PurgeList();
+  const runs = await replayAll(environment, contents, options, purges);
   const firstPiece = Math.min(runs[0]?.base.number ?? end, ...damagedBases.keys());
   const damage = new Set([...damagedBases.values()].map(({ message }) => message));
   for (const run of runs) if (run.damage !== undefined) damage.add(run.damage.message);
@@ -92,11 +96,16 @@ export async function verifyArchive(
     newest.damage === undefined &&
     newest.lacking.length === 0 &&
     Math.max(...damagedBases.keys()) < newest.base.number;
+  const { ranges, gaps } = timesOf(contents, runs, problem);
   return {
     url: options.store.name,
     bases: runs.length + damagedBases.size,
     pieces: end - firstPiece + 1,
-    ...timesOf(contents, runs, problem),
+    ranges,
+    gaps,
+    purges: purges.latest.filter(({ beforeMs }) =>
+      ranges.some(({ fromMs, toMs }) => fromMs <= beforeMs && beforeMs <= toMs),
+    ),
     damage: [...damage],
     incomplete: runs
       .filter(({ lacking }) => lacking.length > 0)
@@ -112,11 +121,13 @@ async function replayAll(
   environment: Environment,
   contents: ArchiveContents,
   { directory, onProgress }: VerifyOptions,
+  purges: PurgeList,
 ): Promise<Run[]> {
   const runs: Run[] = [];
   const replay = new Replay(environment, contents, {
     directory,
     onProgress: (share) => onProgress?.((runs.length + share) / contents.bases.length),
+    onEntry: (entry) => purges.add(entry),
   });
   let working: Base | undefined;
   try {

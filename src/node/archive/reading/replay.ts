@@ -10,6 +10,7 @@ import { nextTurn } from "../../../base/time/clock.ts";
 import { documentsWalGroup } from "../../../documents/storage/journal.ts";
 import { type ExportedPartition, exportedBytesOf } from "../../../partition/exported-partition.ts";
 import type { CheckpointStore } from "../../../state/checkpoint-store.ts";
+import type { GroupEntry } from "../../../wal/log-cursor.ts";
 import { type BackupHeader, type BackupPart, encodeBackup } from "../../backup/backup-format.ts";
 import type { BackupStream } from "../../backup/online-backup.ts";
 import { type UnpackOptions, type Unpacked, unpackBackup } from "../../backup/unpacking.ts";
@@ -29,6 +30,8 @@ interface ReplayOptions {
   readonly withoutDocuments?: boolean | undefined;
   /** Receives the fraction of the present run that is done. */
   readonly onProgress?: (share: number) => void;
+  /** Receives each entry of a partition, once it is applied. */
+  readonly onEntry?: (entry: GroupEntry) => void;
 }
 
 export interface ReplayedBackup {
@@ -163,6 +166,7 @@ export class Replay {
       if (partition !== undefined) {
         await partition.apply(entry);
         partition.check(header);
+        this.#options.onEntry?.(entry);
       } else if (entry.group === documentsWalGroup) await this.#documents?.apply(entry);
       else throw new TrubaError("DATADAMAGED", `the base has no partition ${entry.group}`);
     }

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { must } from "../../../../src/base/assert.ts";
+import { limits } from "../../../../src/base/limits.ts";
 import {
   type Base,
   baseKey,
@@ -218,4 +219,25 @@ describe("a damaged archive", () => {
     const { bases, damage } = await verify(site, store);
     assert.deepEqual([bases, damage], [kept.length, []]);
   });
+});
+
+it("verify lists each purge and deletion once, with the moment before it", async () => {
+  const site = new Site();
+  const machine = await site.running({ tuning: { basePiecesCount: 2 } });
+  const queue = "default";
+  for (let task = 0; task <= limits.sweepMaxRows; task++) await machine.push(2);
+  for (const verb of ["queue.purge", "queue.delete"] as const) {
+    await site.pass(1_000);
+    await machine.call(verb, { queue });
+    await machine.push(3);
+    await machine.archived();
+  }
+  const { purges } = await verify(site);
+  const found = [];
+  for (const { beforeMs, ...purge } of purges)
+    found.push({ ...purge, first: (await site.restoredTasks(beforeMs))[0] });
+  assert.deepEqual(found, [
+    { kind: "purge", queue, first: 1 },
+    { kind: "deletion", queue, first: 3 },
+  ]);
 });
