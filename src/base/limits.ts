@@ -926,6 +926,8 @@ export const limits = {
   archivePurgesMaxCount: 10_000,
   /** How many it lists without `--json`. */
   archivePurgesShownMaxCount: 20,
+  /** How soon after `--at` the purge of `restore --purged` must begin. It may then last as long. */
+  archivePurgeSearchMs: 600_000,
 
   // Cluster
   /** Maximum partitions per cluster. Only a restore can change a cluster's partition count. */

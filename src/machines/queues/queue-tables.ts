@@ -82,6 +82,8 @@ export class QueueTables {
   onReady: ((queue: string) => void) | undefined;
   /** Called for each task event. `task` is omitted if the queue itself was altered or deleted. */
   onEvent: ((queue: string, task?: number) => void) | undefined;
+  /** Called before a purge, or the deletion of its queue, drops a task. */
+  onDrop: ((task: number) => void) | undefined;
   /** Maps a queue's number to its dead tasks that were moved to other queues. */
   readonly deadLetters: CountedMap<number, NumberSet>;
   readonly #byNumber = new Map<number, QueueState>();

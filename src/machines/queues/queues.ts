@@ -36,6 +36,7 @@ import { checkForRun, giveUpTask, pushForRun, stopForRun } from "./operations/ru
 import { failDamagedTask, settleTasks } from "./operations/settle.ts";
 import { dropTasksOfDeletedQueues, purgeDone, purgeTasks } from "./operations/sweep.ts";
 import { expireTasks, nextExpiry } from "./operations/task-expiry.ts";
+import { type DroppedTask, droppedTask } from "./dropped-task.ts";
 import { statusView } from "./task-view.ts";
 import { maxDeliveriesOf } from "./operations/attempts.ts";
 import { type Nack, withBackoff } from "./operations/task-backoff.ts";
@@ -77,6 +78,14 @@ export class QueueMachine implements TimedMachine, Holder {
    */
   watch(listener: (queue: string, task?: number) => void): void {
     this.#tables.onEvent = listener;
+  }
+
+  /** Registers a listener for the tasks that a purge or deletion of the queue drops. */
+  watchDrops(queue: string, listener: (task: DroppedTask) => void): void {
+    this.#tables.onDrop = (number) => {
+      const task = droppedTask(this.#tables, queue, number);
+      if (task !== undefined) listener(task);
+    };
   }
 
   /** Counts the tasks ready for a pop, including expired ones not yet removed; 0 if paused. */

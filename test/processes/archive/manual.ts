@@ -43,8 +43,13 @@ export class Manual extends TemporaryDirectory {
   }
 
   async run(words: readonly string[] = []): Promise<string> {
-    const ended = await run(words, { directory: this.path, environment: this.#environment });
+    const [sign, file = ""] = words.slice(-2);
+    const ended = await run(sign === ">" ? words.slice(0, -2) : words, {
+      directory: this.path,
+      environment: this.#environment,
+    });
     assert.equal(ended.code, 0, ended.stderr);
+    if (sign === ">") writeFileSync(join(this.path, file), ended.stdout);
     return ended.stdout;
   }
 

@@ -19,25 +19,13 @@ async function openShop({ path, url }: Manual): Promise<EmbeddedTruba> {
   return (await loadLibrary()).open(join(path, "data"), { shared: true, archive: url });
 }
 
-/** A time after all earlier writes, and before all later ones. */
-async function moment(): Promise<string> {
-  await sleep(5);
-  return sleep(5, new Date().toISOString());
-}
-
-/** Runs the section's commands for the moments around `mistake`, which may name the first. */
-async function restoreAround(
-  manual: Manual,
-  db: EmbeddedTruba,
-  mistake: (beforeMs: number) => Promise<string | void>,
-) {
-  const start = await moment();
-  const before = (await mistake(Date.parse(start))) ?? start;
-  manual.replace({ "2027-01-05T09:41:00Z": before, "2027-01-05T09:41:02Z": await moment() });
-  // The archive ends with its last write.
-  await db.records().set("other", "work");
+/** Runs the section's commands, the second with the time that the first prints. */
+async function listPurged(manual: Manual, db: EmbeddedTruba): Promise<void> {
   await db.archived();
-  for (const words of manual.commands(heading)) await manual.run(words);
+  const listed = await manual.run(manual.commands(heading)[0]);
+  const before = must(/of queue "emails".* --at (.+)$/m.exec(listed)?.[1], listed);
+  manual.replace({ "2027-01-05T09:41:00Z": before });
+  await manual.run(manual.commands(heading)[1]);
 }
 
 async function pushBack(manual: Manual): Promise<void> {
@@ -53,11 +41,10 @@ async function untilDrained(db: Truba): Promise<void> {
 }
 
 /** All that `peek` shows of the pending tasks, apart from what a new push must change. */
-async function pending(db: Truba, pushedByMs = Infinity) {
+async function pending(db: Truba) {
   const tasks = await db.queue("emails").peek({ state: "any", count: 1_000 });
   return tasks
     .filter(({ state }) => state === "waiting" || state === "delayed")
-    .filter(({ pushedAtMs }) => pushedAtMs <= pushedByMs)
     .map(({ expiresAtMs, value, ...rest }) => ({
       ...rest,
       task: 0,
@@ -85,16 +72,12 @@ suite("the manual's recipe for a purged queue", { skip: notBuilt }, () => {
       const { waiting, leased } = await emails.count();
       return sent.length === 22 && leased > 2 && waiting + leased === all.length - 20;
     });
-    await restoreAround(manual, db, async () => {
-      await emails.purge();
-      await eventually(async () => (await emails.count()).leased === 2);
-      await db.archived();
-      const listed = await manual.run(manual.commands(heading)[0]);
-      return must(/^purge +of queue "emails".* --at (.+)$/m.exec(listed)?.[1], listed);
-    });
+    await emails.purge();
+    await eventually(async () => (await emails.count()).leased === 2);
     slow.open();
     await untilDrained(db);
     assert.equal(sent.length, 22);
+    await listPurged(manual, db);
 
     // A limit interrupts the script at a known place.
     await emails.pause();
@@ -109,19 +92,6 @@ suite("the manual's recipe for a purged queue", { skip: notBuilt }, () => {
     assert.deepEqual(sent, all);
   });
 
-  test("also fills a deleted queue, once it is created again", async () => {
-    using manual = new Manual();
-    await using db = await openShop(manual);
-    const emails = db.queue("emails");
-    await emails.create();
-    await emails.pushMany(["a", "b"]);
-    const deleted = await pending(db);
-    await restoreAround(manual, db, async () => void (await emails.delete()));
-    await emails.create();
-    await pushBack(manual);
-    assert.deepEqual(await pending(db), deleted);
-  });
-
   test("keeps values and options, and adds only what was purged", async () => {
     using manual = new Manual();
     await using db = await openShop(manual);
@@ -132,7 +102,7 @@ suite("the manual's recipe for a purged queue", { skip: notBuilt }, () => {
       keepValues: true,
     });
     await emails.create();
-    await emails.pushMany(["done", "dead", "done between the moments"]);
+    await emails.pushMany(["done", "dead", "done after the purge"]);
     await must(await emails.pop()).ack();
     await must(await emails.pop()).nack({ dead: true });
     const running = must(await emails.pop());
@@ -150,18 +120,12 @@ suite("the manual's recipe for a purged queue", { skip: notBuilt }, () => {
       { value: "traced", traceparent: `00-${"1".repeat(32)}-${"2".repeat(16)}-01` },
       ...Array.from({ length: 10 }, () => ({ value: large })),
     ]);
-    // These come due in the restored directories.
-    await emails.push("", { name: "expired", expiry: 1_000 });
-    await emails.schedules.create("digest", "scheduled", { at: Date.now() + 1_000 });
-    const due = sleep(1_000);
-    let purged: unknown[] = [];
-    await restoreAround(manual, db, async (beforeMs) => {
-      await emails.schedules.delete("digest");
-      purged = (await pending(db, beforeMs)).filter(({ name }) => name !== "expired");
-      await running.ack();
-      await emails.purge();
-      await due;
-    });
+    const purged = await pending(db);
+    await emails.push("expired", { expiry: 500 });
+    await emails.purge();
+    await emails.purge({ state: "dead" });
+    await running.ack();
+    await Promise.all([listPurged(manual, db), sleep(500)]);
     assert.ok(purged.length >= 20);
     await pushBack(manual);
     assert.deepEqual(await pending(db), purged);

@@ -1,5 +1,5 @@
 /** The definitions of `truba backup`, `restore` and `recover`. Their code loads on demand. */
-import type { Command, OptionValues } from "@commander-js/extra-typings";
+import { type Command, Option, type OptionValues } from "@commander-js/extra-typings";
 import { withClusterFlags } from "../../address-flag.ts";
 import { withConnectionFlags } from "../../connection-flags.ts";
 
@@ -60,8 +60,27 @@ export function addBackupCommands(program: Command): void {
       "--at <TIME>",
       "moment of an archive, with a time zone: 2027-01-05T09:41:00Z (default: the newest)",
     )
+    .addOption(
+      new Option(
+        "--purged <QUEUE>",
+        "only print the tasks that the first purge or deletion of a queue after --at has dropped, as lines of JSON",
+      ).conflicts([
+        "data",
+        "log",
+        "logSchema",
+        "partitions",
+        "members",
+        "name",
+        "clusterId",
+        "bump",
+      ]),
+    )
     .option("--without-documents", "do not restore documents", false);
-  withStoreFlags(withShapeFlags(restore)).action(async (file, options) => {
+  withStoreFlags(withShapeFlags(restore)).action(async (file, { purged, ...options }) => {
+    if (purged !== undefined) {
+      const { runRestorePurged } = await import("./restore-purged.ts");
+      return runRestorePurged(file, { ...options, purged });
+    }
     const { runRestore } = await import("./restore.ts");
     await runRestore(file, options);
   });

@@ -27,7 +27,15 @@ import { insertQueue } from "./queue-admin.ts";
 import { defaultRules, fittedPriority } from "../rows/queue-rules.ts";
 import type { QueueTables } from "../queue-tables.ts";
 import type { QueueState } from "../queue.ts";
-import { announce, announceEnd, cancelled, endTask, expired, replaced } from "./task-end.ts";
+import {
+  announce,
+  announceEnd,
+  cancelled,
+  dropTask,
+  endTask,
+  expired,
+  replaced,
+} from "./task-end.ts";
 
 export interface GiveBackOptions {
   readonly delayMs: number;
@@ -70,7 +78,7 @@ export function giveBack(
   assert(task !== 0, "a leased task has no row");
   const queue = tables.queueOf(task);
   if (queue.wasDeleted) {
-    endTask(tables, moment, number, cancelled);
+    dropTask(tables, moment, number);
     return;
   }
   const lease = tables.deliveries.leaseAt(tables.deliveries.find(number));

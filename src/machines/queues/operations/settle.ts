@@ -15,7 +15,7 @@ import { giveBack } from "./give-back.ts";
 import { isMissingDefault, nameText, noQueue, readName } from "./queue-admin.ts";
 import { wasPurged } from "./recall.ts";
 import type { QueueTables } from "../queue-tables.ts";
-import { announce, done, endTask, purged } from "./task-end.ts";
+import { announce, done, dropTask, endTask, purged } from "./task-end.ts";
 import { type Nack, withBackoff } from "./task-backoff.ts";
 
 export const nackUncounted = 1;
@@ -78,7 +78,7 @@ export function settleTasks(
     if (delivery === 0) lost.push(number);
     else if (code === operationCodes.queueAck) endTask(tables, moment, number, done, task);
     else if (options?.unstarted === true && wasPurged(must(queue), number, lease))
-      endTask(tables, moment, number, purged);
+      dropTask(tables, moment, number, purged);
     else if (options !== undefined)
       giveBack(tables, moment, number, withBackoff(tables, moment, number, options));
     else if (code === operationCodes.queueExtend)

@@ -10,7 +10,7 @@ import { isMissingDefault, nameText, noQueue, readName } from "./queue-admin.ts"
 import { purgeUnstarted } from "./recall.ts";
 import type { QueueTables } from "../queue-tables.ts";
 import type { QueueState } from "../queue.ts";
-import { cancelled, endTask } from "./task-end.ts";
+import { dropTask } from "./task-end.ts";
 
 export const purgeDead = 1;
 export const purgeWaitingOnly = 2;
@@ -40,7 +40,7 @@ export function purgeTasks(
   };
   if (!ofDead) queue.walkWaiting(0, upTo, collect);
   if (flags !== purgeWaitingOnly) queue.walk(ofDead ? dead : delayed, 0, collect);
-  for (const number of numbers) dropTask(tables, moment, number);
+  for (const number of numbers) sweepTask(tables, moment, number);
   if (!ofDead) purgeUnstarted(tables, moment, queue, upTo);
   const count = numbers.splice(0).length;
   if (ofDead) tables.deaths.removed.get(queue.number)?.each(0, collect);
@@ -96,13 +96,13 @@ export function dropTasksOfDeletedQueues(
   for (; rows < maxRows; rows++) {
     const number = tables.firstTaskOfDeletedQueue();
     if (number === undefined) break;
-    dropTask(tables, moment, number);
+    sweepTask(tables, moment, number);
   }
   return rows;
 }
 
 /** A sweep reaches the head of a bundle before the tasks in it. */
-function dropTask(tables: QueueTables, moment: Moment, number: number): void {
+function sweepTask(tables: QueueTables, moment: Moment, number: number): void {
   openBundle(tables, number);
-  endTask(tables, moment, number, cancelled);
+  dropTask(tables, moment, number);
 }

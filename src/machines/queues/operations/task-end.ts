@@ -48,6 +48,17 @@ export function endTask(
   tables.removeTask(number, task);
 }
 
+/** Ends a task because of a purge, or the deletion of its queue. */
+export function dropTask(
+  tables: QueueTables,
+  moment: Moment,
+  number: number,
+  end = cancelled,
+): void {
+  tables.onDrop?.(number);
+  endTask(tables, moment, number, end);
+}
+
 function pinned({ type, detail }: TaskEventDetails): TaskEventDetails {
   return { type, detail, isPinned: true };
 }

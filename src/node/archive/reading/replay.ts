@@ -9,6 +9,7 @@ import { removeTree } from "../../../base/files/remove-tree.ts";
 import { nextTurn } from "../../../base/time/clock.ts";
 import { documentsWalGroup } from "../../../documents/storage/journal.ts";
 import { type ExportedPartition, exportedBytesOf } from "../../../partition/exported-partition.ts";
+import type { OfflinePartition } from "../../../partition/offline-partition.ts";
 import type { CheckpointStore } from "../../../state/checkpoint-store.ts";
 import type { GroupEntry } from "../../../wal/log-cursor.ts";
 import { type BackupHeader, type BackupPart, encodeBackup } from "../../backup/backup-format.ts";
@@ -30,6 +31,8 @@ interface ReplayOptions {
   readonly withoutDocuments?: boolean | undefined;
   /** Receives the fraction of the present run that is done. */
   readonly onProgress?: (share: number) => void;
+  /** Receives each partition of the base, before any entry is applied. */
+  readonly onPartition?: (partition: OfflinePartition, values: ValueSpool) => void;
   /** Receives each entry of a partition, once it is applied. */
   readonly onEntry?: (entry: GroupEntry) => void;
 }
@@ -148,6 +151,7 @@ export class Replay {
       replay: { valuesOf: (id) => spooledValues(id, spoolOf(id), this.#environment.clock) },
       partition: async (partition) => {
         this.#stores.push(partition.store);
+        this.#options.onPartition?.(partition, spoolOf(partition.id));
         this.#partitions.push(new ReplayedPartition(partition, spoolOf(partition.id)));
       },
       async values(values) {

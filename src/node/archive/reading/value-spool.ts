@@ -73,7 +73,7 @@ export class ValueSpool implements ValueStorage {
   read(reference: Reference, sink: ValueSink): void {
     let bytes: Buffer | undefined;
     try {
-      bytes = this.#find(reference);
+      bytes = this.find(reference);
     } catch (error) {
       this.failure ??= asError(error);
     }
@@ -84,12 +84,31 @@ export class ValueSpool implements ValueStorage {
     return {
       read: async (references, visit) => {
         for (const reference of references) {
-          const bytes = this.#find(reference);
+          const bytes = this.find(reference);
           visit(reference, bytes ?? Buffer.alloc(0), bytes === undefined ? lacking : undefined);
         }
       },
       release() {},
     };
+  }
+
+  /** Returns `undefined` if the base lacks the value. */
+  find(reference: Reference): Buffer | undefined {
+    if (
+      this.#openBytes > 0 &&
+      compareReferences(referenceBefore(this.#open, referenceBytes), reference) <= 0
+    )
+      this.#flush();
+    const page = lastUpTo(this.#pages, reference);
+    if (page === undefined) return undefined;
+    if (this.#cached?.page !== page) this.#cached = { page, ...this.#load(page) };
+    const { place, at } = must(lastUpTo(this.#cached.extents, reference));
+    const start = reference.offset - place.offset;
+    if (place.position !== reference.position || start + reference.length > place.length)
+      return undefined;
+    const bytes = this.#cached.bytes.subarray(at + start, at + start + reference.length);
+    if (checksum(bytes) === reference.checksum) return bytes;
+    throw systemError("EIO", `a value in ${this.#path} has a wrong checksum`);
   }
 
   close(): void {
@@ -115,24 +134,6 @@ export class ValueSpool implements ValueStorage {
     const place = referenceBefore(this.#open, referenceBytes);
     this.#pages.push({ place, at, bytes: this.#openBytes + (rest?.length ?? 0) });
     this.#openBytes = 0;
-  }
-
-  #find(reference: Reference): Buffer | undefined {
-    if (
-      this.#openBytes > 0 &&
-      compareReferences(referenceBefore(this.#open, referenceBytes), reference) <= 0
-    )
-      this.#flush();
-    const page = lastUpTo(this.#pages, reference);
-    if (page === undefined) return undefined;
-    if (this.#cached?.page !== page) this.#cached = { page, ...this.#load(page) };
-    const { place, at } = must(lastUpTo(this.#cached.extents, reference));
-    const start = reference.offset - place.offset;
-    if (place.position !== reference.position || start + reference.length > place.length)
-      return undefined;
-    const bytes = this.#cached.bytes.subarray(at + start, at + start + reference.length);
-    if (checksum(bytes) === reference.checksum) return bytes;
-    throw systemError("EIO", `a value in ${this.#path} has a wrong checksum`);
   }
 
   #load(page: Page): { bytes: Buffer; extents: Extent[] } {
