@@ -92,6 +92,29 @@ suite("the manual's recipe for a purged queue", { skip: notBuilt }, () => {
     assert.deepEqual(sent, all);
   });
 
+  test("fills a deleted queue, and leaves a run's task to the run's retry", async () => {
+    using manual = new Manual();
+    await using db = await openShop(manual);
+    const emails = db.queue("emails");
+    await emails.create();
+    await emails.push('"plain"');
+    const orders = db.workflows("order");
+    orders.work(async (ctx) => void (await ctx.task("mail", "emails", { to: "ann" })));
+    const { id } = await orders.start();
+    await eventually(async () => (await emails.count()).waiting === 2);
+    await emails.delete();
+    await assert.rejects(orders.result(id), /queue was deleted/);
+    await listPurged(manual, db);
+    await emails.create();
+    await pushBack(manual);
+    const sent: unknown[] = [];
+    emails.work((task) => void sent.push(task.json()));
+    await orders.retry(id);
+    await orders.result(id);
+    await untilDrained(db);
+    assert.deepEqual(sent, ["plain", { to: "ann" }]);
+  });
+
   test("keeps values and options, and adds only what was purged", async () => {
     using manual = new Manual();
     await using db = await openShop(manual);

@@ -48,26 +48,29 @@ export async function visitPurgedTasks(
 ): Promise<FoundPurge> {
   const { store, queue, atMs } = search;
   const contents = await readContents(store, environment.clock);
-  const tasks: DroppedTask[] = [];
+  let tasks: DroppedTask[] = [];
   let found: { readonly purgedAtMs: number; readonly spool: ValueSpool } | undefined;
-  const onPartition = ({ stack, moment }: OfflinePartition, spool: ValueSpool): void =>
+  const onPartition = ({ id, stack, moment }: OfflinePartition, spool: ValueSpool): void => {
+    // The replay may begin again from another base.
+    if (id === 0) [found, tasks] = [undefined, []];
     stack.queues.watchDrops(queue, (task) => {
       if (moment.timestamp <= atMs) return;
       found ??= { purgedAtMs: moment.timestamp, spool };
       if (task.pushedAtMs <= found.purgedAtMs) tasks.push(task);
     });
+  };
   const replay = new Replay(environment, contents, {
     ...search,
     withoutDocuments: true,
     onPartition,
   });
   try {
-    const base = await new RestorePoint(contents, replay, atMs).chooseBase();
+    const point = new RestorePoint(contents, replay, atMs);
+    const base = await point.chooseBase();
     if (base.isTimed) throw onlyTimed();
     const latestMs = atMs + limits.archivePurgeSearchMs;
-    const endMs = latestMs + limits.archivePurgeSearchMs;
-    const end = await replay.run({ base, atMs: endMs, wholeThrough: base.lastPiece });
-    if (end.damage !== undefined) throw end.damage;
+    const end = await point.replayUntil(base, latestMs + limits.archivePurgeSearchMs);
+    if (typeof end === "string") throw new TrubaError("DATADAMAGED", end);
     if (found === undefined || found.purgedAtMs > latestMs) throw noPurge(search);
     let damagedCount = 0;
     for (const task of tasks.toSorted((a, b) => a.task - b.task)) {

@@ -84,6 +84,13 @@ export class RestorePoint {
 
   /** Leaves the state in the replay, and returns its time. Rejects with {@link Unrestorable}. */
   async reach(chosen: Base): Promise<number> {
+    const end = await this.replayUntil(chosen, this.#atMs);
+    if (typeof end === "string") throw await this.refusal(end);
+    return this.#atMs === Infinity ? (end.reachedMs ?? chosen.endMs) : this.#atMs;
+  }
+
+  /** Uses an earlier base if the chosen one is damaged. Returns the cause if none works. */
+  async replayUntil(chosen: Base, atMs: number): Promise<WalkEnd | string> {
     const bases = this.#bases
       .filter(({ history }) => history === chosen.history)
       .toSorted((a, b) => Math.sign(a.damagedValues) - Math.sign(b.damagedValues));
@@ -91,18 +98,18 @@ export class RestorePoint {
     let blockedThrough = 0;
     for (const base of bases) {
       if (base.number < blockedThrough) continue;
-      const end = await this.#replay.run(this.#route(base, this.#wholeThrough));
+      const end = await this.#replay.run({ base, atMs, wholeThrough: this.#wholeThrough });
       if (end.damage === undefined) {
         if (base !== chosen)
           this.warnings.push(`${cause}; the same state was restored from ${baseKey(base.number)}`);
-        return this.#atMs === Infinity ? (end.reachedMs ?? base.endMs) : this.#atMs;
+        return end;
       }
       this.#failures.set(base, end);
       if (base === chosen) cause = end.damage.message;
       // Older bases need the same piece.
       if (end.reachedMs !== undefined) blockedThrough = base.number;
     }
-    throw await this.refusal(cause);
+    return cause;
   }
 
   /** Replays earlier bases as needed, so that the advised time is known to work. */

@@ -10,12 +10,12 @@ import { storeOf } from "./archived-data.ts";
 
 const queue = "default";
 
-async function purged(site: Site, atMs: number, name = queue): Promise<number[]> {
+async function replayed(site: Site, atMs: number, name = queue) {
   const { environment, files } = site.machine();
   const search = { store: storeOf(site), queue: name, atMs, directory: "tmp" };
   const tasks: number[] = [];
   files.makeDirectorySync("tmp");
-  await site.clock.drive(
+  const found = await site.clock.drive(
     visitPurgedTasks(
       environment,
       search,
@@ -23,7 +23,11 @@ async function purged(site: Site, atMs: number, name = queue): Promise<number[]>
     ),
   );
   assert.deepEqual(files.listSync("tmp"), []);
-  return tasks;
+  return { ...found, tasks };
+}
+
+async function purged(site: Site, atMs: number, name = queue): Promise<number[]> {
+  return (await replayed(site, atMs, name)).tasks;
 }
 
 suite("the purged tasks of an archive", () => {
@@ -64,6 +68,41 @@ suite("the purged tasks of an archive", () => {
     await site.pass(3_000);
     assert.deepEqual(await purged(site, firstMs), [1]);
     assert.deepEqual(await purged(site, secondMs), [2, 3]);
+  });
+
+  test("a value that the base lacks comes from an earlier base, or is counted", async () => {
+    const site = new Site();
+    const machine = await site.running();
+    await site.pass(2_000);
+    await machine.call("queue.push", { queue, payload: Buffer.from("2".padStart(9_000, "0")) });
+    await machine.churn(3);
+    await machine.stop();
+    for (const path of machine.files.paths()) {
+      const at = Buffer.from(machine.files.contents(path)).indexOf("0".repeat(200));
+      if (at >= 0) machine.files.flipBit(path, at + 100, 0);
+    }
+    await machine.start({ tuning: { basePiecesCount: 4 } });
+    await site.pass(5_000);
+    assert.equal(machine.report.damagedValues, 1);
+    const atMs = await site.moment();
+    await machine.call("queue.purge", { queue });
+    await machine.stop();
+    assert.deepEqual(await purged(site, atMs), [1, 2]);
+    site.objects.delete(must(site.keys("parts")[0]));
+    const { tasks, damagedCount } = await replayed(site, atMs);
+    assert.deepEqual({ tasks, damagedCount }, { tasks: [1], damagedCount: 1 });
+  });
+
+  test("a gap soon after the purge is reported", async () => {
+    const site = new Site();
+    const machine = await site.running();
+    const atMs = await site.moment();
+    await machine.call("queue.purge", { queue });
+    await machine.stop();
+    const endMs = must(site.pieces.at(-1)).timeMs;
+    assert.equal((await replayed(site, atMs)).gapAtMs, undefined);
+    await site.machine().start({ restore: true });
+    assert.equal((await replayed(site, atMs)).gapAtMs, endMs);
   });
 
   test("another queue, a time long before, and a missing piece are refused", async () => {

@@ -228,7 +228,10 @@ it("verify lists each purge and deletion once, with the moment before it", async
   for (let task = 0; task <= limits.sweepMaxRows; task++) await machine.push(2);
   for (const verb of ["queue.purge", "queue.delete"] as const) {
     await site.pass(1_000);
-    await machine.call(verb, { queue });
+    const answered = machine.call(verb, { queue });
+    // The second operation of the purge gets a later time than the first.
+    site.clock.elapse(5);
+    await answered;
     await machine.push(3);
     await machine.archived();
   }
