@@ -140,6 +140,8 @@ export const featureLevels = {
   runRules3: 4,
   /** A retry keeps the calls that it need not repeat: `only`, dry runs, and unreceived failures. */
   exactRetry: 4,
+  /** `ctx.map`: its compact records, and the note with the attempts that have no record. */
+  maps: 4,
   /** A cancel keeps the run's deadline, and its grace limits all steps, also as a second cancel. */
   boundedCancel: 4,
   /** A signal with a start that follows a cancel starts the next run. */

@@ -196,6 +196,16 @@ export const limits = {
   workflowVersionMax: 1_000_000_000,
   /** Maximum JSON size of a run's input, its result, a signal, a step result or an event. */
   runValueMaxBytes: 1_000_000,
+  /** Maximum items in one `ctx.map`. */
+  mapItemsMaxCount: 20_000,
+  /** Default number of items that a map has in progress. */
+  mapConcurrencyDefault: 20,
+  /** Highest number of items that a map can have in progress. */
+  mapConcurrencyMax: 1_000,
+  /** Maximum length of the key of a map's item. */
+  mapKeyMaxBytes: 4_096,
+  /** An item is named by its map and its key. Beyond this length, the name ends with a digest. */
+  itemNameMaxBytes: 84,
   /** Maximum calls that the dry run of a retry lists. */
   dryRunCallsMaxCount: 10_000,
   /** Maximum records in a run's history. */

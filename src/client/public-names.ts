@@ -85,6 +85,7 @@ export type { ReadableValue, ValueCodec } from "./values.ts";
 export type { TaskHandler, Worker, WorkOptions } from "./queues/worker.ts";
 export type {
   ChildOptions,
+  MapOptions,
   NamedSignal,
   Recorded,
   ScopeOptions,

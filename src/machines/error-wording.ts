@@ -130,6 +130,11 @@ const refusals = {
     text: (workflow: string, id: string, name: string) =>
       `${runText({ workflow, id })} cannot be retried: its code has gone on with one of several calls named ${JSON.stringify(name)}, which could get the result of another; cancel it, and name such calls by their items, as in ${JSON.stringify(`${name} 42`)}`,
   },
+  onlyIndexed: {
+    code: "RUNSTATE",
+    text: (workflow: string, id: string, map: string) =>
+      `${runText({ workflow, id })} cannot be retried: its code has gone on with the map ${JSON.stringify(map)}, whose items are named by their indexes, so one could get the result of another; cancel it, and give such a map the option key`,
+  },
   onlyRunning: {
     code: "RUNSTATE",
     text: (workflow: string, id: string, call: string) =>

@@ -11,6 +11,7 @@
  * {@link Note} is stored as a `failed` event that skips nothing, with its type in the field `note`.
  */
 import { TrubaError } from "../base/errors.ts";
+import { decodeCompact } from "./compact-event.ts";
 
 const format = 1;
 const decoder = new TextDecoder();
@@ -24,8 +25,9 @@ export const callTypes = [
   "child",
   "scope",
   "task",
+  "item",
 ] as const;
-/** The method of `ctx` that a run has called, or `undo` for the undo of such a call. */
+/** The method of `ctx` that a run has called, the `undo` of a call, or the start of an `item`. */
 export type CallType = (typeof callTypes)[number];
 
 /** Identifies a call of a `ctx` method consistently across replays. */
@@ -125,15 +127,29 @@ interface CallFacts extends CallName, EventFacts {
   /** When the code received the outcome, if that was after `atMs`. */
   readonly receivedAtMs?: number;
   readonly hasUndo?: true;
+  /** The failed attempts since the call's previous record, which have none of their own. */
+  readonly omitted?: number;
+  /** In the error of an item that has received several: the key of the call that it comes from. */
+  readonly origin?: string;
   /** The attempt has failed in a way that leaves open whether it had its effect. */
   readonly isUnfinished?: true;
   /** For an atomic group or a push on another partition: the slot of its receipt. */
   readonly slot?: number;
 }
 
+/** What the `begun` of a scope has if that is a map. */
+export interface MapFacts {
+  readonly items: number;
+  /** Its items are named by their indexes. */
+  readonly isIndexed?: true;
+}
+
+/** The attempts of a call after its record at `place`, and the time of the next one. */
+export type AttemptCount = readonly [place: number, count: number, untilMs: number];
+
 export type CallEvent = CallFacts &
   (
-    | {
+    | (Partial<MapFacts> & {
         /** A sleep, wait, child run, task or scope has started. Steps do not record their start. */
         readonly event: "begun";
         readonly untilMs?: number;
@@ -141,7 +157,7 @@ export type CallEvent = CallFacts &
         readonly task?: PushedTask;
         /** The grace of a task or of a child's scope, for a cancel that cannot replay the code. */
         readonly graceMs?: number;
-      }
+      })
     | {
         /** An attempt has failed or a stop has cancelled its task. The next is due at `untilMs`. */
         readonly event: "attempt";
@@ -285,9 +301,16 @@ export function encodeEvent(event: HistoryEvent, value?: string): string {
   return value === undefined ? text : `${text.slice(0, -1)},"value":${value}}`;
 }
 
-/** Does not check the event. */
-export function decodeEvent(text: string): HistoryEvent {
+/** Parses a run's note of {@link AttemptCount}s, and returns them by place. */
+export function attemptCountsIn(note: string): Map<number, { count: number; untilMs: number }> {
+  const counts = JSON.parse(note) as readonly AttemptCount[];
+  return new Map(counts.map(([place, count, untilMs]) => [place, { count, untilMs }]));
+}
+
+/** Does not check the event. One within a map refers to `earlier` events. */
+export function decodeEvent(text: string, earlier: readonly HistoryEvent[]): HistoryEvent {
   const stored = JSON.parse(text) as HistoryEvent & { readonly note?: Note["event"] };
+  if (Array.isArray(stored)) return decodeCompact(stored, earlier) as HistoryEvent;
   return stored.note === undefined ? stored : ({ ...stored, event: stored.note } as HistoryEvent);
 }
 
@@ -302,11 +325,12 @@ export function skippedPlaces(history: readonly HistoryEvent[]): Set<number> {
 
 /** Throws TrubaError DATAVERSION for a history that this version cannot read. */
 export function decodeHistory(records: readonly Uint8Array[]): History {
-  const [first, ...others] = records.map((record, place): unknown => {
+  const others: HistoryEvent[] = [];
+  const [first] = records.map((record, place): unknown => {
     try {
       if (place === 0) return JSON.parse(decoder.decode(record));
-      const event = decodeEvent(decoder.decode(record));
-      if (events.includes(event.event)) return event;
+      const event = decodeEvent(decoder.decode(record), others);
+      if (events.includes(event.event)) return others.push(event);
     } catch {
       // Any client may write a turn, so a record may contain arbitrary data.
     }
@@ -314,7 +338,7 @@ export function decodeHistory(records: readonly Uint8Array[]): History {
     throw new TrubaError("DATAVERSION", text);
   });
   const head = Object(first) as { readonly format?: unknown; readonly input?: unknown };
-  if (head.format === format) return { input: head.input, events: others as HistoryEvent[] };
+  if (head.format === format) return { input: head.input, events: others };
   const text = `the history has format ${String(head.format)}; this version reads format ${format}`;
   throw new TrubaError("DATAVERSION", text);
 }

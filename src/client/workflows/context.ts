@@ -123,6 +123,14 @@ export interface ScopeOptions {
   readonly undoUnfinished?: boolean;
 }
 
+/** Options of `ctx.map`. */
+export interface MapOptions<Item> {
+  /** The maximum number of items in progress, 1 to 1,000. Default 20. */
+  readonly concurrency?: number;
+  /** Names an item and its calls. It must be unique in the map. Default: the item's index. */
+  readonly key?: (item: Item, index: number) => string | number | bigint;
+}
+
 /** Options of `ctx.waitFor`. */
 export interface WaitOptions {
   /**
@@ -298,6 +306,27 @@ export interface WorkflowContext<Types extends WorkflowTypes = WorkflowTypes> {
     name: string,
     work: (ctx: WorkflowContext<Types>) => Result | PromiseLike<Result>,
   ): Promise<Result>;
+  /**
+   * Runs `work` for each item with a `ctx` of its own, and returns the results in the order of the
+   * items. A failed item does not stop the others. The map then throws an AggregateError with their
+   * `errors` and `keys`, and a retry repeats exactly those items.
+   * @example
+   * await ctx.map("pay", ["ann", "bob"], { key: (name) => name }, (inner) =>
+   *   inner.step("charge", ({ key }) => charge(key), { undo: refund }),
+   * );
+   */
+  map<Item, Result>(
+    name: string,
+    items: Iterable<Item>,
+    options: MapOptions<Item>,
+    work: (ctx: WorkflowContext<Types>, item: Item, index: number) => Result | PromiseLike<Result>,
+  ): Promise<Result[]>;
+  map<Item, Result>(
+    name: string,
+    items: Iterable<Item>,
+    work: (ctx: WorkflowContext<Types>, item: Item, index: number) => Result | PromiseLike<Result>,
+  ): Promise<Result[]>;
+
   /**
    * Stops the open children, tasks, scopes and steps with an undo, and then runs the undos of this
    * scope in reverse order. Throws if one of them fails.

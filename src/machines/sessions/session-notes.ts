@@ -6,6 +6,7 @@
  *           1          the reason for the last failure, as text
  *           2          signals received while active: u32 pending records, u32 their bytes
  *           3 …        those records, or their references as in session-records.ts
+ *           65,530     for a run: the attempts without a record, as JSON (feature level 4)
  *           65,531     empty: the current delivery is provisional (feature level 4)
  *           65,532     f64 consecutive losses, once there has been one (feature level 4)
  *           65,533     for a run: its running steps, as JSON (feature level 3)
@@ -35,6 +36,7 @@ const places = {
   reason: 1,
   signals: 2,
   firstRecord: 3,
+  attempts: 0xfffa,
   provisional: 0xfffb,
   losses: 0xfffc,
   runningSteps: 0xfffd,
@@ -43,7 +45,7 @@ const places = {
   firstTime: 0x1_0000,
 } as const;
 
-type TextNote = "traceparent" | "reason" | "stack" | "runningSteps";
+type TextNote = "traceparent" | "reason" | "stack" | "runningSteps" | "attempts";
 
 export interface RecordsSize {
   readonly recordsCount: number;
@@ -171,6 +173,7 @@ export class SessionNotes {
   dropAll(session: number): void {
     this.setText(session, "traceparent", "");
     this.setText(session, "runningSteps", "");
+    this.setText(session, "attempts", "");
     this.setLastError(session, "");
     this.setFailures(session, 0);
     this.setLosses(session, undefined);

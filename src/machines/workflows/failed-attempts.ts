@@ -35,7 +35,8 @@ export function limitedTurn(
       const untilMs = Math.max(turn.untilMs, timestamp + delayMs);
       return { ...turn, records: records.slice(0, keptCount), untilMs };
     }
-  } else if (next !== "hold" && next !== "release" && next !== "blocked") breakers.succeeded(kind);
+  } else if (next !== "hold" && next !== "release" && next !== "blocked" && !turn.attempts)
+    breakers.succeeded(kind);
   return { ...turn, records };
 }
 

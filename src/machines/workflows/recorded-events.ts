@@ -18,6 +18,8 @@ export function recordedEvents(
   isForGraph: boolean,
 ): readonly HistoryEvent[] | undefined {
   try {
+    // Replicas of version 0.6.0 cannot read compact events.
+    if (!isForGraph && records.some((record) => /^\s*\[/.test(String(record)))) return undefined;
     const { events } = decodeHistory(records);
     // The parser limits the depth, so that a signal's value can be encoded on every replica.
     for (const [place, event] of events.entries())
@@ -70,6 +72,7 @@ function isWellFormed(event: HistoryEvent): boolean {
 
 /** Replicas of version 0.6.0 cannot read later notes, and all replicas must agree. */
 function isOfLevel3(event: HistoryEvent): boolean {
+  if (keysIn(event).some((key) => key.startsWith("item "))) return false;
   return !isNote(event) || ["values", "started", "stop"].includes(event.event);
 }
 

@@ -158,10 +158,11 @@ export function isOverdue({ deadlineAtMs }: RunRow, { timestamp }: Moment): bool
 
 /** Version 0.6.0 did not record the grace of a scope, so only a worker can pass that one on. */
 function gracesOfChild(
-  { scope, graceMs }: Extract<HistoryEvent, { event: "begun" }>,
+  { scope, graceMs, rules }: Extract<HistoryEvent, { event: "begun" }>,
   inherited: Graces,
 ): Graces {
-  if (scope === undefined) return inherited;
+  // A map has no grace of its own.
+  if (scope === undefined || (rules === 3 && graceMs === undefined)) return inherited;
   return { ...inherited, defaultMs: Number.isFinite(graceMs) ? graceMs : undefined };
 }
 

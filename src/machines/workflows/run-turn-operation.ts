@@ -46,6 +46,7 @@ export function turnOperation(request: RequestOf<"workflow.turn">): Operation {
     needsRules3: request.rules === 3,
     running: checkedRunning(request.running),
     handled: checkedHandled(request.handled),
+    attempts: checkedAttempts(checkedJson("attempts", request.attempts)),
     output:
       request.output === undefined
         ? undefined
@@ -60,6 +61,7 @@ export function turnOperation(request: RequestOf<"workflow.turn">): Operation {
       turn.handled.length > 0 && "handledChildren",
       turn.output !== undefined && "runEvents",
       turn.needsRules3 && "runRules3",
+      turn.attempts !== undefined && "maps",
     ),
     encode: (writer) => writeRunTurn(writer, { number, tag, epoch, turn }),
   };
@@ -94,6 +96,16 @@ function checkedHandled(text: string | undefined): readonly RunName[] {
   if (text === undefined) return [];
   const handled: unknown = checkedJson("handled", text);
   return checkHandled({ handled }).handled as readonly RunName[];
+}
+
+function checkedAttempts(counts: Json | undefined): string | undefined {
+  if (counts === undefined) return undefined;
+  const isCount = (each: Json): boolean =>
+    Array.isArray(each) && each.length === 3 && each.every(Number.isSafeInteger);
+  if (!Array.isArray(counts) || !counts.every(isCount))
+    throw new TrubaError("BADVALUE", "attempts must be an array of [place, count, untilMs]");
+  checkedCount("the length of attempts", counts.length, 0, limits.mapConcurrencyMax);
+  return JSON.stringify(counts);
 }
 
 function checkedIndexes(used: Json): number[] {

@@ -232,6 +232,8 @@ export class RunTurns {
     if (written.kind === "error") return written;
     if (next === "blocked") notes.setFailures(session.number, failures + 1);
     notes.setText(session.number, "runningSteps", next === "hold" ? turn.running : "");
+    const attempts = next === "restart" ? "" : turn.attempts;
+    if (attempts !== undefined) notes.setText(session.number, "attempts", attempts);
     return written;
   }
 

@@ -18,11 +18,11 @@
  *                      JSON
  *     turn             text tag, f64 number, f64 epoch, f64 signals seen, u8 next,
  *                      u8 flags (1 final, 2 has running steps, 4 has handled children,
- *                      8 has output; from feature level 4 on: 16 needs rules 3),
+ *                      8 has output; from feature level 4 on: 16 needs rules 3, 32 has attempts),
  *                      u32 version, f64 until, u16 used signals, each f64 index,
  *                      u16 records, each u32 bytes and record, [u16 bytes, running steps],
  *                      [u16 children, each text workflow and text id],
- *                      [output (see output-operation.ts)], JSON
+ *                      [output (see output-operation.ts)], [u32 bytes, attempts], JSON
  *     fail             text tag, f64 number, JSON
  *     receipt          text receipt, u16 slot, u8 action, f64 until
  *
@@ -47,6 +47,7 @@ const turnRunning = 2;
 const turnHandled = 4;
 const turnOutput = 8;
 const turnRules3 = 16;
+const turnAttempts = 32;
 const startCreates = 1;
 const startTimed = 2;
 const startGrouped = 4;
@@ -89,6 +90,8 @@ export interface RunTurn {
   readonly needsRules3: boolean;
   /** The running steps as JSON, or empty. */
   readonly running: string;
+  /** Replaces the JSON of the attempts that have no record. */
+  readonly attempts?: string | undefined;
   /** The failed children whose errors the code has received. */
   readonly handled: readonly RunName[];
   readonly output: SentOutput | undefined;
@@ -260,6 +263,7 @@ export function writeRunTurn(writer: OperationWriter, held: HeldTurn): void {
   writer.u8(
     (turn.isFinal ? turnFinal : 0) |
       (turn.needsRules3 ? turnRules3 : 0) |
+      (turn.attempts === undefined ? 0 : turnAttempts) |
       (turn.running === "" ? 0 : turnRunning) |
       (turn.handled.length === 0 ? 0 : turnHandled) |
       (turn.output === undefined ? 0 : turnOutput),
@@ -280,6 +284,10 @@ export function writeRunTurn(writer: OperationWriter, held: HeldTurn): void {
   if (turn.handled.length > 0) writer.u16(turn.handled.length);
   for (const child of turn.handled) writeRunName(writer, child);
   if (turn.output !== undefined) writeOutput(writer, turn.output);
+  if (turn.attempts !== undefined) {
+    writer.u32(Buffer.byteLength(turn.attempts));
+    writeJson(writer, turn.attempts);
+  }
   writeJson(writer, turn.data);
 }
 
@@ -307,6 +315,8 @@ export function readRunTurn(operation: OperationReader): HeldTurn {
       running: (flags & turnRunning) === 0 ? "" : operation.bytes(operation.u16()).toString(),
       handled: (flags & turnHandled) === 0 ? [] : readList(operation, () => readRunName(operation)),
       output: (flags & turnOutput) === 0 ? undefined : readOutput(operation),
+      attempts:
+        (flags & turnAttempts) === 0 ? undefined : operation.bytes(operation.u32()).toString(),
       data: json(operation),
     },
   };

@@ -211,7 +211,17 @@ export class WorkflowMachine implements TimedMachine, RunLayer {
     const state = run.state === "waiting" ? "running" : run.state;
     if (state !== run.state) this.#tables.runs.put({ ...run, state });
     const { id, version, restarts } = run;
-    return { id, state, version, restarts, ...this.#life.turns.pendingSignals(run, 0, moment) };
+    const attempts = run.extension.needsRules3
+      ? this.#tables.sessions.notes.text(number, "attempts")
+      : undefined;
+    return {
+      id,
+      state,
+      version,
+      restarts,
+      ...this.#life.turns.pendingSignals(run, 0, moment),
+      ...(attempts !== undefined && { attempts }),
+    };
   }
 
   died(number: number, moment: Moment, damage?: string): void {

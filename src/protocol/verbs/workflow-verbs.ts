@@ -123,8 +123,20 @@ const pendingSignals = {
   ),
 };
 
+const attemptCounts = json(
+  "attempts within maps that have no record, as JSON: [[place, count, untilMs], …]",
+  { example: "[]" },
+);
+
 /** The run data that a worker receives with a run's session. */
-export const deliveredRun = object({ id, state, version, restarts, ...pendingSignals });
+export const deliveredRun = object({
+  id,
+  state,
+  version,
+  restarts,
+  ...pendingSignals,
+  attempts: attemptCounts.optional(),
+});
 
 export const runningSteps = list(
   object({
@@ -585,6 +597,7 @@ export const workflowVerbs = defineVerbs(common, {
         "the rules that these records rely on; only workers that announce them get the run",
         { min: 3, max: 3, example: 3 },
       ).featureOption("runRules3", "RULES"),
+      attempts: attemptCounts.featureOption("maps", "ATTEMPTS"),
     },
     response: {
       ...pendingSignals,

@@ -7,6 +7,7 @@
 import { assert, must } from "../../../base/assert.ts";
 import { type CallEvent, type CallName, keyOfCall } from "../../../protocol/workflow-history.ts";
 import type { Ask, ChildAsk, StopRules } from "./calls.ts";
+import { CallIndex } from "./call-index.ts";
 
 /** What the code has asked for, and how far that has come. */
 export type Call<Asked = unknown> = Ask & Asked & CallProgress;
@@ -31,19 +32,28 @@ class CallProgress {
   readonly scope: Scope;
   /** The place of the event after which the code made the call, or -1. */
   readonly cause: number;
+  /** The number of calls that the code has made before it. */
+  readonly sequence: number;
   readonly promise: Promise<unknown>;
   /** The indexes of its events in the history. */
   readonly places: number[] = [];
   #state: CallState;
   #begun: Begun | undefined;
   #attempts = 0;
+  #omitted = 0;
   #untilMs = 0;
   #inner: Scope | undefined;
   #isAwaited = false;
   #resolve: (value: unknown) => void = ignore;
   #reject: (error: unknown) => void = ignore;
 
-  constructor({ type, name }: Ask, occurrence: number, scope: Scope, cause: number) {
+  constructor(
+    { type, name }: Ask,
+    occurrence: number,
+    scope: Scope,
+    { place: cause, count }: CallTree,
+  ) {
+    this.sequence = count;
     this.occurrence = occurrence;
     this.key = keyOfCall({ type, name, occurrence });
     this.scope = scope;
@@ -69,7 +79,21 @@ class CallProgress {
 
   /** Failed attempts so far. */
   get attempts(): number {
-    return this.#attempts;
+    return this.#attempts + this.#omitted;
+  }
+
+  /** Of those, the ones since its last record (`counted-attempts.ts`). */
+  get omitted(): number {
+    return this.#omitted;
+  }
+
+  /** It belongs to an item that waits for capacity in its map. A stop does not wait for that. */
+  get isQueued(): boolean {
+    return (
+      this.scope.item !== undefined &&
+      !this.key.startsWith("undo ") &&
+      this.scope.path.some(({ isQueued }) => isQueued)
+    );
   }
 
   /** Log time of the next attempt, or the deadline of a call that has begun. */
@@ -117,10 +141,15 @@ class CallProgress {
     this.#untilMs = 0;
   }
 
-  failAttempt(nextAtMs: number): void {
+  omitAttempts({ count, untilMs }: { readonly count: number; readonly untilMs: number }): void {
+    this.#omitted = count;
+    this.#untilMs = untilMs;
+  }
+
+  failAttempt({ untilMs, omitted = 0 }: Extract<CallEvent, { event: "attempt" }>): void {
     assert(this.#state !== "closed", "a closed call has an attempt");
-    this.#attempts++;
-    this.#untilMs = nextAtMs;
+    this.#attempts += omitted + 1;
+    this.omitAttempts({ count: 0, untilMs });
   }
 
   finishWhileStopped(): void {
@@ -185,6 +214,11 @@ export class Scope {
   readonly path: readonly Scope[];
   /** The calls made in it or in an inner scope, open or not. Empty for the run. */
   readonly calls: Call[] = [];
+  /** The innermost item of a map in its path. */
+  readonly item: Scope | undefined;
+  /** For an item: see `running-map.ts`. */
+  isQueued = false;
+  #isAbandoned = false;
   #state: ScopeState = { name: "open" };
   #hasUndone = false;
   /** A rollback may outlast the state in which it began. */
@@ -195,10 +229,16 @@ export class Scope {
     this.rules = rules;
     this.call = call;
     this.path = [this, ...(call?.scope.path ?? [])];
+    this.item = call !== undefined && "isItem" in call ? this : call?.scope.item;
   }
 
   get state(): ScopeState["name"] {
     return this.#state.name;
+  }
+
+  /** A map or an item has failed, which stops and undoes nothing. */
+  get isAbandoned(): boolean {
+    return this.#isAbandoned;
   }
 
   get isEnding(): boolean {
@@ -241,7 +281,7 @@ export class Scope {
    * could undo, since the code may still need the other calls.
    */
   ends(call: Call): boolean {
-    if (call.type === "undo") return false;
+    if (call.type === "undo" || this.#isAbandoned) return false;
     if (this.state !== "open") return true;
     if (this.rollbackCause === undefined) return false;
     if (call.scope !== this || call.type === "scope" || hasUndo(call)) return true;
@@ -271,6 +311,13 @@ export class Scope {
     assert(this.call !== undefined, "the run ends like an inner scope");
     const { stop } = this.#state;
     this.#state = stop ? { name: "stopping", outcome, stop } : { name: "undoing", outcome };
+  }
+
+  abandon(error: unknown): void {
+    assert(this.state === "open", "a scope ends twice");
+    assert(this.#rollbackCause === undefined, "a scope is abandoned during its rollback");
+    this.#isAbandoned = true;
+    this.#state = { name: "settled", outcome: { error }, hasUndoFailed: false };
   }
 
   /** Returns the current stop, or begins one: for a rollback, or right after {@link end}. */
@@ -324,24 +371,34 @@ export class CallTree {
   readonly #open = new Map<string, Call>();
   /** The calls whose outcome the code has not received yet: by key, in call order. */
   readonly open: ReadonlyMap<string, Call> = this.#open;
+  readonly index = new CallIndex<Call>();
+  /** The calls made since the scopes last checked whether they may stay open. */
+  readonly fresh: Call[] = [];
   /** Children that have failed, and keep their finished steps until they are cancelled. */
   readonly failedChildren = new Set<Call<ChildAsk>>();
   /** The place of the last event that was applied. */
   place = -1;
   /** Counts the calls made so far. */
   count = 0;
+  /** The item whose outcome the code is receiving. No code outside it may depend on that. */
+  currentItem: Scope | undefined;
   onAdd: ((call: Call, ask: Ask) => void) | undefined;
   readonly #occurrences = new Map<string, number>();
+  #openScopesCount = 0;
+  hasMap = false;
 
   /** Whether the code has no call whose outcome could let it go on. */
   get hasOnlyScopes(): boolean {
-    for (const { type } of this.open.values()) if (type !== "scope") return false;
-    return true;
+    return this.#open.size === this.#openScopesCount;
   }
 
   add(ask: Ask, scope: Scope, occurrence = this.#nextOccurrence(ask)): Call {
-    const call: Call = Object.assign(new CallProgress(ask, occurrence, scope, this.place), ask);
+    const call: Call = Object.assign(new CallProgress(ask, occurrence, scope, this), ask);
     this.#open.set(call.key, call);
+    this.index.add(call);
+    this.fresh.push(call);
+    this.hasMap ||= "map" in ask;
+    if (ask.type === "scope") this.#openScopesCount++;
     for (const each of scope.path) if (each !== this.root) each.calls.push(call);
     this.count++;
     this.onAdd?.(call, ask);
@@ -350,19 +407,34 @@ export class CallTree {
 
   /** Opens a call of an earlier replay, which no code awaits. No later call gets its name. */
   adopt(ask: Ask, occurrence: number): void {
-    if (!this.hasMade({ ...ask, occurrence }))
-      this.#occurrences.set(`${ask.type} ${ask.name}`, occurrence);
+    if (!this.hasMade({ ...ask, occurrence })) this.#occurrences.set(counterOf(ask), occurrence);
     this.add(ask, this.root, occurrence);
   }
 
-  hasMade({ type, name, occurrence }: CallName): boolean {
-    return occurrence <= (this.#occurrences.get(`${type} ${name}`) ?? 0);
+  hasMade(call: CallName): boolean {
+    return call.occurrence <= (this.#occurrences.get(counterOf(call)) ?? 0);
+  }
+
+  /** Whatever begins, withdraws or releases a call must run in here. */
+  change(call: Call, transition: () => void): void {
+    this.index.delete(call);
+    transition();
+    this.index.add(call);
+  }
+
+  /** Lets the calls of a queued item start. */
+  admit(item: Scope): void {
+    assert(item.isQueued, "an item is admitted that is not queued");
+    item.isQueued = false;
+    for (const call of this.within(item)) this.index.add(call);
   }
 
   /** The call gets no further events. Its promise can be settled afterwards. */
   close(call: Call): void {
     call.close();
     this.#open.delete(call.key);
+    this.index.delete(call);
+    if (call.type === "scope") this.#openScopesCount--;
   }
 
   /** The open calls of a scope, and of the scopes in it. */
@@ -371,8 +443,8 @@ export class CallTree {
     return scope.calls.filter((call) => this.open.get(call.key) === call);
   }
 
-  #nextOccurrence({ type, name }: Ask): number {
-    const key = `${type} ${name}`;
+  #nextOccurrence(ask: Ask): number {
+    const key = counterOf(ask);
     const occurrence = (this.#occurrences.get(key) ?? 0) + 1;
     this.#occurrences.set(key, occurrence);
     return occurrence;
@@ -406,6 +478,11 @@ function watchUse(promise: Promise<unknown>, onUse: () => void): void {
     promise,
     Object.create(Promise.prototype, { constructor: { get } }) as object,
   );
+}
+
+/** The start of an item has the occurrence of the scope that it opens. */
+function counterOf({ type, name }: Pick<CallName, "type" | "name">): string {
+  return `${type === "item" ? "scope" : type} ${name}`;
 }
 
 function newStop(): Stop {

@@ -7,7 +7,7 @@ import { isDate } from "../../../base/realm.ts";
 import { shown } from "../../../base/shown-value.ts";
 import type { AnyRequest, RequestOf } from "../../../protocol/verbs/requests.ts";
 import { checkKindName } from "../../../protocol/text-formats.ts";
-import { type CallName, labelOfCall } from "../../../protocol/workflow-history.ts";
+import { type CallName, labelOfCall, type MapFacts } from "../../../protocol/workflow-history.ts";
 import { checkedLabel } from "../../../protocol/workflow-names.ts";
 import { Backoff } from "../../backoff.ts";
 import { definitionOf, queue, type QueueDefinition } from "../../definitions.ts";
@@ -102,6 +102,14 @@ export interface ChildUndoAsk {
 export interface ScopeAsk extends StopRules {
   readonly type: "scope";
   readonly deadline: WaitAsk["deadline"];
+  readonly map?: MapFacts;
+  readonly isItem?: true;
+}
+
+/** The start of a map's next item. */
+interface ItemAsk {
+  readonly type: "item";
+  readonly hasCapacity: () => boolean;
 }
 
 export type Ask = { readonly name: string } & (
@@ -112,6 +120,7 @@ export type Ask = { readonly name: string } & (
   | ChildAsk
   | ChildUndoAsk
   | ScopeAsk
+  | ItemAsk
 );
 
 const stepNames: NamesOf<UnfinishedStepOptions<unknown>> = {
@@ -258,7 +267,8 @@ export function scopeAsk(
 
 /** `step "charge#2"` */
 export function callText(call: CallName): string {
-  return call.type === "sleep" ? labelOfCall(call) : `${call.type} "${labelOfCall(call)}"`;
+  const type = "map" in call || "items" in call ? "map" : "isItem" in call ? "item" : call.type;
+  return type === "sleep" ? labelOfCall(call) : `${type} "${labelOfCall(call)}"`;
 }
 
 function checkedName(of: string, name: unknown): string {

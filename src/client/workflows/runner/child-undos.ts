@@ -39,7 +39,7 @@ export class ChildUndos {
   /** Returns whether anything has changed. */
   async advance(): Promise<boolean> {
     const { calls, end } = this.#parts.replay;
-    for (const call of calls.open.values()) {
+    for (const call of calls.index.undos.list()) {
       if (!("child" in call)) continue;
       // A failed run undoes nothing, but a scope that has begun to stop completes that.
       if (end?.next === "failed" && !call.scope.path.some(({ isEnding }) => isEnding))

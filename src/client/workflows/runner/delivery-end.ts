@@ -155,7 +155,7 @@ export class DeliveryEnd {
     const needsNewCode = (isFutile && host.keeper.caller.supports("retryCheck")) || undefined;
     const origin = replay.failures.of(error)?.call;
     const child = origin?.begun?.child;
-    const namesCall = replay.failures.hasSeveral && host.keeper.caller.supports("exactRetry");
+    const namesCall = replay.failures.hasSeveral() && host.keeper.caller.supports("exactRetry");
     const call = namesCall ? origin?.key : undefined;
     const resumes = skips !== undefined && origin?.type === "undo";
     const request = resumes || replay.calls.root.isEnding ? "retry" : "cancel";

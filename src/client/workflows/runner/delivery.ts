@@ -17,7 +17,7 @@ import type { HeldSession } from "../../sessions/held-session.ts";
 import { inStepSpan } from "../../traced-caller.ts";
 import { type AtomicCall, AtomicSteps, AtomicFailure, isAtomic } from "./atomic-step.ts";
 import { encodeInput } from "./call-inputs.ts";
-import { type Call, isWork, stopperOf } from "./call-tree.ts";
+import { type Call, stopperOf } from "./call-tree.ts";
 import { callText } from "./calls.ts";
 import { DeliveryEnd, type DeliveryHost } from "./delivery-end.ts";
 import { type CallOutcome, HistoryWriter } from "./history-writer.ts";
@@ -33,6 +33,7 @@ import { TaskStops } from "./task-stops.ts";
 import { unsupportedTask } from "./tasks.ts";
 import { Turns } from "./turns.ts";
 import { Waits } from "./waits.ts";
+import { maybeCountAttempt, restoreAttemptCounts } from "./counted-attempts.ts";
 
 export class RunDelivery {
   /** Set to release the run once its running steps have ended. */
@@ -187,6 +188,7 @@ export class RunDelivery {
 
   async #work(): Promise<void> {
     const events = await this.#replay.run(this.#delivered.records);
+    restoreAttemptCounts(this.#replay.calls, this.#run.attempts);
     const last = events.at(-1);
     if (last?.event === "rewind" && this.#turns.cancelRequest === undefined)
       await this.#replay.checkKeptNames();
@@ -223,7 +225,7 @@ export class RunDelivery {
       .filter(({ key }) => order.keptOf(key).length === 0);
     if (open.length < 2) return open;
     const startable = this.#startable().filter((call) => !this.#repeats?.mayHold(call));
-    return this.#pushes.inDoubt(open, startable);
+    return this.#pushes.inDoubt(open, startable, this.#repeats !== undefined);
   }
 
   #followRetry(): void {
@@ -261,7 +263,7 @@ export class RunDelivery {
   async #record(ended: EndedAttempt): Promise<void> {
     const { call, unrecordable, output } = ended;
     const happened = this.#outcomeOf(ended);
-    this.#announced.delete(call);
+    const wasAnnounced = this.#announced.delete(call);
     this.isDraining ||= this.isIsolated;
     const succeeds = happened?.event === "done" && unrecordable === undefined;
     if (!succeeds) output?.discard();
@@ -269,6 +271,8 @@ export class RunDelivery {
     if (happened === undefined && this.#steps.isWorking) this.#turns.isStale = true;
     if (ended.wasGivenUp) await this.#noteLoss(call, "givenUp");
     if (happened === undefined) return;
+    const parts = { calls: this.#replay.calls, turns: this.#turns };
+    if (!wasAnnounced && maybeCountAttempt(parts, call, happened)) return;
     const commit = succeeds && output !== undefined ? { output: output.commit() } : undefined;
     if (unrecordable !== undefined) this.#replay.fail(unrecordable);
     // A step whose outcome cannot be recorded must not start again, even after the code has ended.
@@ -305,8 +309,8 @@ export class RunDelivery {
     const { calls, end } = this.#replay;
     if (end?.isAbrupt) return [];
     const isCancelling = this.#turns.cancelRequest !== undefined;
-    return [...calls.open.values()].filter((call) => {
-      if (!isWork(call) || call.state !== "active" || this.#steps.running.has(call)) return false;
+    return calls.index.work.list().filter((call) => {
+      if (call.state !== "active" || this.#steps.running.has(call)) return false;
       const hasFailed = end?.next === "failed";
       // A failed run undoes nothing, but a scope that has begun to stop completes that.
       if (call.type === "undo")

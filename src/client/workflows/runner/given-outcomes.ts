@@ -19,7 +19,7 @@ export class GivenOutcomes {
   readonly #ticks: number[] = [];
   readonly #outcomes = new Map<number, Outcome>();
   readonly #byCall = new Map<string, Outcome[]>();
-  /** Those of the calls whose outcomes were not all the same. */
+  /** Those of the calls with a result that another outcome has replaced. */
   readonly #varied = new Set<readonly Outcome[]>();
 
   /** Without `outcome`, the event has none, or is given again. */
@@ -34,7 +34,8 @@ export class GivenOutcomes {
     ofCall.push(given);
     this.#byCall.set(given.key, ofCall);
     this.#outcomes.set(place, given);
-    if (ofCall[0]?.result !== given.result) this.#varied.add(ofCall);
+    if (ofCall.some(({ result }) => result !== undefined && result !== given.result))
+      this.#varied.add(ofCall);
   }
 
   takeBack(places: readonly number[]): void {

@@ -18,6 +18,7 @@ import type { Replay } from "./replay.ts";
 import { needsRules3 } from "./rules.ts";
 import type { Turns } from "./turns.ts";
 import type { Unwritten } from "./unwritten.ts";
+import { encodeCompact } from "../../../protocol/compact-event.ts";
 
 type WithoutName<Event> = Event extends unknown ? Omit<Event, keyof CallName | "atMs"> : never;
 
@@ -106,21 +107,25 @@ export class HistoryWriter {
         ...(this.#parts.replay.values.wereReadAfter(call.cause) && { usesValues: true }),
       }),
       ...happened,
+      ...(call.omitted > 0 && { omitted: call.omitted }),
       ...(scope.call && { scope: scope.call.key }),
       ...(hasUndo(call) && !("error" in happened) && { hasUndo: true }),
     };
-    const entry = this.#encoded(this.#withFittingStack(this.#withUsefulTraits(event)), value);
+    const fitting = this.#withFittingStack(this.#withUsefulTraits(event));
+    const entry = this.#encodedInMap(call, fitting, value) ?? this.#encoded(fitting, value);
     // A scope that has begun must be able to end.
-    const isReserved = type === "scope" && call.begun !== undefined;
+    const isReserved = type === "scope" && (call.begun !== undefined || "isItem" in call);
     return isReserved || this.reserve(event, 1, entry.record.length) ? entry : undefined;
   }
 
   /** Checks that this many more records and bytes fit, or else fails the run. Undos always fit. */
   reserve(call: CallName, addedCount: number, addedBytes: number): boolean {
-    const { replay, turns, maxBytes } = this.#parts;
+    const { replay, turns } = this.#parts;
+    const hasMap = replay.calls.hasMap;
+    const maxBytes = hasMap ? limits.historyMaxBytes : this.#parts.maxBytes;
     const count = turns.records.length + addedCount;
     const bytes = turns.bytes + addedBytes;
-    const maxCount = limits.historyRecordsMaxCount;
+    const maxCount = hasMap ? Infinity : limits.historyRecordsMaxCount;
     if (call.type === "undo" || (count <= maxCount && bytes <= maxBytes)) return true;
     const size =
       count > maxCount
@@ -136,7 +141,7 @@ export class HistoryWriter {
    * Date would turn into a string only after a crash.
    */
   give({ text }: Entry): Promise<void> {
-    const event = decodeEvent(text);
+    const event = decodeEvent(text, this.#parts.replay.order.events);
     if (event.isLong) this.#maybeWarn();
     return this.#parts.replay.apply(event);
   }
@@ -164,6 +169,17 @@ export class HistoryWriter {
     return isLong ? entryOf({ ...event, isLong }, value) : entry;
   }
 
+  /** Such an event lacks `isLong`, since an item cannot restart the run. */
+  #encodedInMap(call: Call, given: CallEvent, value: string | undefined): Entry | undefined {
+    const place = baseOf(call);
+    if (place === undefined) return undefined;
+    const event = { ...given, rules: 3 } as const;
+    const text =
+      encodeCompact(event, value, { place, earlier: this.#parts.replay.order.events }) ??
+      encodeEvent(event, value);
+    return { text, record: pooledBytes(text), needsRules3: true };
+  }
+
   #sizeUpTo(place: number): HistorySize {
     const records = place < 0 ? [] : this.#parts.turns.records.slice(0, place + 2);
     return { count: records.length, bytes: records.reduce((sum, { length }) => sum + length, 0) };
@@ -188,6 +204,15 @@ export class HistoryWriter {
     if (replay.stacksLength + event.error.stack.length <= share) return event;
     return { ...event, error: without(event.error, "stack") };
   }
+}
+
+/** Within a map: the place of the call's last event, or else the start of its item or map. */
+function baseOf({ type, scope, inner = scope, places }: Call): number | undefined {
+  if (type === "item") return scope.call?.places[0];
+  const start = inner.item?.call?.cause;
+  return start === undefined || (inner.item === inner && type === "scope")
+    ? start
+    : (places.at(-1) ?? start);
 }
 
 function entryOf(event: HistoryEvent, value?: string): Entry {

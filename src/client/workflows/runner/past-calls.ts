@@ -54,9 +54,9 @@ export class PastCalls {
   }
 
   /** Reads the records that are new. It decodes them itself, since the code may change its values. */
-  follow(records: readonly Uint8Array[]): void {
+  follow(records: readonly Uint8Array[], earlier: readonly HistoryEvent[]): void {
     for (let place; (place = this.#origins.length) + 1 < records.length;) {
-      const event = decodeEvent(textOf(must(records[place + 1])));
+      const event = decodeEvent(textOf(must(records[place + 1])), earlier);
       if ("type" in event) this.#addOfCall(event, place);
       else this.#addOfRun(event, place);
     }

@@ -26,6 +26,8 @@ interface PushOrderParts {
 
 export class PushOrder {
   readonly #parts: PushOrderParts;
+  /** The recorded refusals, up to this place. */
+  readonly #recorded = { count: 0, place: 0 };
   #refusals: Map<Call, { readonly untilMs: number; readonly seen: number }> | undefined;
 
   constructor(parts: PushOrderParts) {
@@ -44,11 +46,13 @@ export class PushOrder {
    * The calls that a previous worker may have applied without recording that. It cannot have passed
    * one of `startable`, except that version 0.6.0 passes a call with a recorded attempt.
    */
-  inDoubt(open: AtomicCall[], startable: readonly Call[]): AtomicCall[] {
+  inDoubt(open: AtomicCall[], startable: readonly Call[], wasRetried: boolean): AtomicCall[] {
     // Other calls were startable before the retry.
     if (this.#followsRetry()) return open;
     const unpassed = new Set(startable.filter(({ attempts }) => attempts === 0));
-    return withoutLaterPushes(open, (call) => unpassed.has(call));
+    // The items that a retry has queued were queued for that worker too.
+    const admitted = wasRetried ? open.filter(({ isQueued }) => !isQueued) : open;
+    return withoutLaterPushes(admitted, (call) => unpassed.has(call));
   }
 
   /** Postpones a push that has got QUEUEFULL. False if the history is full. */
@@ -79,10 +83,11 @@ export class PushOrder {
   }
 
   #hasManyRecords(): boolean {
-    const refusals = this.#parts.replay.order.events.filter(
-      (event) => event.event === "attempt" && event.error.code === "QUEUEFULL",
-    );
-    return refusals.length >= limits.fullQueueRecordsCount;
+    const { events } = this.#parts.replay.order;
+    for (const event of events.slice(this.#recorded.place))
+      if (event.event === "attempt" && event.error.code === "QUEUEFULL") this.#recorded.count++;
+    this.#recorded.place = events.length;
+    return this.#recorded.count >= limits.fullQueueRecordsCount;
   }
 
   /** Whether no call has got a record since a retry. */

@@ -18,6 +18,7 @@ import type { CallOutcome, HistoryWriter } from "./history-writer.ts";
 import { type PastCall, PastCalls } from "./past-calls.ts";
 import type { Replay } from "./replay.ts";
 import type { Turns } from "./turns.ts";
+import { KeptEvents } from "./kept-events.ts";
 
 interface RepeatsParts {
   readonly replay: Replay;
@@ -29,17 +30,26 @@ interface RepeatsParts {
 
 /** A sleep's deadline and its record read the clock one after the other. */
 const sleepToleranceMs = 100;
+/** A note lists at most this many events or calls, so that it fits a record. */
+const noteMaxCount = 2_000;
 
 export class Repeats {
   readonly #parts: RepeatsParts;
   readonly #past = new PastCalls();
-  /** The calls whose keys are certain. */
-  readonly #decided = new WeakSet<Call>();
+  /** The calls whose keys are not certain yet. */
+  readonly #undecided = new Set<Call>();
+  /** Of those, the ones that were made since the last check for doubtful calls. */
+  readonly #unchecked: Call[] = [];
+  readonly #kept: KeptEvents;
   readonly #held = new Set<Call>();
 
   constructor(parts: RepeatsParts) {
     this.#parts = parts;
     parts.history.amend = (call, happened) => this.#withFormerValues(call, happened);
+    const { calls, order } = parts.replay;
+    this.#kept = new KeptEvents(order);
+    for (const call of calls.open.values()) this.#add(call);
+    calls.onAdd = (call) => this.#add(call);
   }
 
   /** A call that the retry has named runs even if another failure has ended the code. */
@@ -54,22 +64,22 @@ export class Repeats {
 
   /** Whether any worker may have held the call, given the records so far. */
   mayHold(call: Call): boolean {
-    this.#past.follow(this.#parts.turns.records);
+    this.#follow();
     return this.#isDisplaced(call);
   }
 
   /** Call it before any call starts or begins. Returns whether anything has changed. */
   async advance(): Promise<boolean> {
     const { replay, turns } = this.#parts;
-    this.#past.follow(turns.records);
+    this.#follow();
     if (replay.end?.isAbrupt && turns.cancelRequest === undefined) return false;
     return (await this.#reuse()) || this.#renew();
   }
 
   /** A step may have acted without a record, if its worker was lost or its result did not fit. */
   async noteUnrecorded(retryPlace: number): Promise<void> {
-    const { replay, turns, history } = this.#parts;
-    this.#past.follow(turns.records);
+    const { replay, history } = this.#parts;
+    this.#follow();
     const before = await replay.callsBefore(retryPlace);
     const steps = [...before.keys()].filter(({ type, state, key }) => {
       if (type !== "step" || replay.calls.open.has(key)) return false;
@@ -85,10 +95,10 @@ export class Repeats {
 
   /** For a cancel: opens the calls that a retry has left without code. False if there are none. */
   async maybeAdopt(): Promise<boolean> {
-    const { replay, turns, history } = this.#parts;
+    const { replay, history } = this.#parts;
     const { calls, order, undos } = replay;
     const past = this.#past;
-    past.follow(turns.records);
+    this.#follow();
     const owned = new Set(undos.stack.map(({ of }) => keyOfCall(undoOfCall(of))));
     const orphans = [...past.byKey].flatMap(([key, { last, needsStop, isUnsettled }]) => {
       const name = callOfKey(key);
@@ -101,11 +111,22 @@ export class Repeats {
     });
     for (const place of new Set(orphans.map((each) => each.place))) {
       const keys = orphans.filter((each) => each.place === place).map(({ key }) => key);
-      await history.addOfRun({ event: "adopt", place, calls: keys });
+      for (const part of partsOf(keys))
+        await history.addOfRun({ event: "adopt", place, calls: part });
       for (const call of keys.filter((key) => !calls.open.has(key) && this.#mayLeaveEffect(key)))
         await history.addOfRun({ event: "started", call, lost: "code" });
     }
     return orphans.length > 0;
+  }
+
+  #add(call: Call): void {
+    this.#undecided.add(call);
+    this.#unchecked.push(call);
+    this.#kept.add(call);
+  }
+
+  #follow(): void {
+    this.#past.follow(this.#parts.turns.records, this.#parts.replay.order.events);
   }
 
   #mayLeaveEffect(key: string): boolean {
@@ -141,7 +162,16 @@ export class Repeats {
     const { replay, history } = this.#parts;
     const note = { places: [] as number[], causes: [] as number[] };
     const passed = new Set<Call>();
-    for (let next; this.#checkNewCalls() && (next = this.#nextKept(passed));) {
+    // The former order gives races their former winners.
+    const fits = (call: Call, place: number): boolean =>
+      !passed.has(call) && this.#fits(call, place);
+    this.#unchecked.length = 0;
+    if (!this.#checkCalls(this.#undecided)) return false;
+    for (
+      let next;
+      this.#checkCalls(this.#unchecked.splice(0)) && (next = this.#kept.first(fits));
+    ) {
+      if (note.places.length === noteMaxCount) break;
       const { call, place } = next;
       if (call.inner?.stop === undefined) {
         note.places.push(place);
@@ -155,20 +185,6 @@ export class Repeats {
     }
     if (note.places.length > 0) await history.addOfRun({ event: "reuse", ...note });
     return note.places.length > 0;
-  }
-
-  /** The former order gives races their former winners. */
-  #nextKept(passed: ReadonlySet<Call>): { call: Call; place: number } | undefined {
-    const { calls, order } = this.#parts.replay;
-    if (order.kept.size === 0) return undefined;
-    let next: { call: Call; place: number; position: number } | undefined;
-    for (const call of calls.open.values()) {
-      const [place = -1] = order.keptOf(call.key);
-      const position = order.kept.get(place) ?? Infinity;
-      if (position < (next?.position ?? Infinity) && !passed.has(call) && this.#fits(call, place))
-        next = { call, place, position };
-    }
-    return next;
   }
 
   #fits(call: Call, place: number): boolean {
@@ -188,11 +204,11 @@ export class Repeats {
   }
 
   /** Fails the run before a call that could be taken for another. False if it has done so. */
-  #checkNewCalls(): boolean {
+  #checkCalls(calls: Iterable<Call>): boolean {
     const { replay, turns } = this.#parts;
     if (turns.cancelRequest !== undefined) return true;
-    for (const call of replay.calls.open.values()) {
-      if (call.places.length > 0 || this.#decided.has(call)) continue;
+    for (const call of calls) {
+      if (call.places.length > 0 || call.state === "closed") continue;
       const text = this.#doubtAbout(call);
       if (text === undefined) continue;
       replay.overrule(new TrubaError("RUNSTATE", text));
@@ -210,7 +226,8 @@ export class Repeats {
       this.#past.isOnly && this.#past.sharesName(call.key) && this.#isDisplaced(call);
     if (isSecond || mayBeAnother)
       return `a retry has matched ${call.type} "${call.name}" by its name, but the code now makes a second call of that name, so one may have got the other's outcome or key; cancel the run, and name such calls by their items`;
-    if (!this.#past.isOnly || !values.hasUuidsAfter(call.cause)) return undefined;
+    if (!this.#past.isOnly || call.type === "item" || !values.hasUuidsAfter(call.cause))
+      return undefined;
     const past = this.#past.byKey.get(call.key);
     const [kept] = order.keptOf(call.key);
     // A call after a sleep may use a UUID from before it.
@@ -242,15 +259,18 @@ export class Repeats {
     let needsRules3 = replay.rules < 3 && this.#past.hasGoneBack;
     this.#held.clear();
     if (replay.end?.isAbrupt) return false;
-    for (const call of replay.calls.open.values()) {
+    for (const call of this.#undecided) {
+      if (renewed.length === noteMaxCount) break;
+      if (call.state === "closed") this.#undecided.delete(call);
       // A stopped call does not start, but its undo would get the old key or a task's late result.
       const isStopped = turns.cancelRequest !== undefined || stopperOf(call) !== undefined;
       const usesKey = isStopped
         ? hasUndo(call)
         : replay.end?.next !== "failed" || this.isNamed(call);
-      if (this.#decided.has(call) || !usesKey) continue;
+      if (call.state === "closed" || !usesKey) continue;
       const key = this.#keyFor(call);
-      (key === "unknown" ? this.#held : this.#decided).add(call);
+      if (key === "unknown") this.#held.add(call);
+      else this.#undecided.delete(call);
       if (key === "new") renewed.push(call);
       needsRules3 ||= call.begun === undefined && replay.renewals.needsRules3(call);
     }
@@ -277,6 +297,8 @@ export class Repeats {
     const wasEarlier = (other: Call): boolean =>
       other !== call &&
       !("deadline" in other) &&
+      other.type !== "item" &&
+      !other.isQueued &&
       !this.#held.has(other) &&
       (this.#past.byKey.get(other.key)?.endedAt ?? Infinity) <= must(past.cause);
     return end === undefined && [...calls.open.values()].some(wasEarlier) ? "unknown" : "same";
@@ -299,6 +321,12 @@ export class Repeats {
   #madeAt(cause: number): number {
     return this.#parts.replay.order.applied.get(cause) ?? -1;
   }
+}
+
+function partsOf(keys: readonly string[]): string[][] {
+  return Array.from({ length: Math.ceil(keys.length / noteMaxCount) }, (_, part) =>
+    keys.slice(part * noteMaxCount, (part + 1) * noteMaxCount),
+  );
 }
 
 function nth({ type, name }: CallName, occurrence: number): CallName {

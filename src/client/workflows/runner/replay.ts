@@ -187,6 +187,7 @@ export class Replay implements ContextHost {
   }
 
   async #give(event: HistoryEvent): Promise<void> {
+    this.calls.currentItem = undefined;
     if (event.event === "adopt") return this.#adopt(event.place, new Set(event.calls));
     if (event.event === "cancel") return this.#enter(() => this.#cancel(event.failedChildren));
     if (event.event === "stop") return this.#applyStop(event);
@@ -195,12 +196,14 @@ export class Replay implements ContextHost {
     const call = open.get(keyOfCall(event));
     if (call === undefined) throw this.#mismatch(callText(event));
     call.places.push(place);
+    if (call.type !== "undo") this.calls.currentItem = call.scope.item;
     this.#causes[place] = call.cause;
     if ("error" in event) this.stacksLength += event.error.stack?.length ?? 0;
     if (event.event === "begun") this.#begin(call, event);
-    else if (event.event === "attempt" && call.begun !== undefined) call.withdraw();
+    else if (event.event === "attempt" && call.begun !== undefined)
+      this.calls.change(call, () => call.withdraw());
     else if (event.event === "attempt") {
-      call.failAttempt(event.untilMs);
+      call.failAttempt(event);
       stopperOf(call)?.stop?.places.push(place);
     } else if (call.inner !== undefined) await this.#applyToScope(call.inner, event);
     else if (event.event === "error")
@@ -402,7 +405,7 @@ export class Replay implements ContextHost {
   #begin(call: Call, event: Extract<CallEvent, { event: "begun" }>): void {
     if (call.type === "child" && call.definition.name !== event.child?.workflow)
       throw this.#mismatch(`${callText(event)} of workflow "${event.child?.workflow}"`);
-    call.begin(event);
+    this.calls.change(call, () => call.begin(event));
   }
 
   async #valueOf(call: Call, event: Extract<CallEvent, { event: "done" }>): Promise<unknown> {
@@ -434,13 +437,13 @@ export class Replay implements ContextHost {
   #reject(call: Call, error: Error): void {
     this.calls.close(call);
     this.undos.failed(call, error);
-    this.failures.add({ call, places: call.places, isFinal: false }, error);
+    this.failures.add(call.scope, { call, places: call.places, isFinal: false }, error);
     if (call.type === "child") this.calls.failedChildren.add(call);
     if (call.type === "undo" || !this.scopes.isCodeOver) call.reject(error);
   }
 
   #mismatch(recorded: string): Blocked {
-    const open = [...this.calls.open.values()];
+    const open = [...this.calls.open.values()].filter((call) => !("isItem" in call));
     const unrecorded = open.filter(({ places }) => places.length === 0);
     const asked = (unrecorded.length > 0 ? unrecorded : open).slice(0, 3);
     const { next, value } = this.end ?? {};

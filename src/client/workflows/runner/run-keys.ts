@@ -9,6 +9,11 @@ import type { CallName } from "../../../protocol/workflow-history.ts";
 import { tagOfRun } from "../../../protocol/workflow-names.ts";
 import type { DeliveredRun } from "../../../protocol/verbs/workflow-verbs.ts";
 import type { Renewals } from "./renewals.ts";
+import { limits } from "../../../base/limits.ts";
+import { abbreviated } from "../../../protocol/item-names.ts";
+
+/** Only a call within a map can have a longer name. */
+const undoNameMaxBytes = limits.callNameMaxBytes + " (child)".length;
 
 export class RunKeys {
   readonly session: string;
@@ -39,7 +44,9 @@ export class RunKeys {
   ofCall(call: CallName): string {
     const { type, name, occurrence } = call;
     const isPlain = /^[\w-]+$/.test(name);
-    const label = isPlain ? name : `~${Buffer.from(name).toString("base64url")}`;
+    const label = isPlain
+      ? name
+      : `~${Buffer.from(abbreviated(name, undoNameMaxBytes)).toString("base64url")}`;
     return (
       this.#renewals.repeatedPushOf(call) ??
       `${this.#run}.${type}.${label}.${occurrence}${this.#renewals.suffixOf(call)}`
@@ -48,6 +55,6 @@ export class RunKeys {
 
   /** The tag puts a child on its parent's partition. */
   ofChild(call: CallName): string {
-    return `{${this.#tag}}${call.name}.${call.occurrence}.${this.#incarnation}${this.#renewals.suffixOf(call)}`;
+    return `{${this.#tag}}${abbreviated(call.name, limits.callNameMaxBytes)}.${call.occurrence}.${this.#incarnation}${this.#renewals.suffixOf(call)}`;
   }
 }

@@ -7,6 +7,7 @@ import type { Call, CallTree, Scope, ScopeOutcome } from "./call-tree.ts";
 import {
   type Ask,
   atomicAsk,
+  callText,
   childAsk,
   scopeAsk,
   sleepAsk,
@@ -16,11 +17,14 @@ import {
   type TaskAsk,
   waitAsk,
 } from "./calls.ts";
-import type { ScopeOptions, WaitOptions, WorkflowContext } from "../context.ts";
+import type { MapOptions, ScopeOptions, WaitOptions, WorkflowContext } from "../context.ts";
 import type { WorkflowDefinition } from "../definition.ts";
 import type { RunValues } from "./run-values.ts";
 import type { Scopes } from "./scopes.ts";
 import { withGetter } from "./shared-getter.ts";
+import { TrubaError } from "../../../base/errors.ts";
+import { mapItemsOf } from "./map-items.ts";
+import { RunningMap } from "./running-map.ts";
 
 /** The replay, as a context sees it. */
 export interface ContextHost {
@@ -42,6 +46,7 @@ export interface ContextHost {
   restart(input: unknown, from: Scope): void;
 }
 
+type ItemWork = (ctx: WorkflowContext, item: never, index: number) => unknown;
 type ScopeWork = (ctx: WorkflowContext) => unknown;
 
 /** Its methods are bound, so the code may destructure them. */
@@ -49,9 +54,9 @@ export function contextOf(host: ContextHost, scope: Scope): WorkflowContext {
   const { id, version, definition, random } = host.parts;
   const { calls, scopes, values } = host;
   const call = (method: string, surplus: unknown[], ask: () => Ask): Promise<never> =>
-    guarded(host, () => {
+    guarded(host, scope, () => {
       warnOfSurplus(method, surplus);
-      const added = calls.add(ask(), scope);
+      const added = calls.add(namedIn(scope, ask()), scope);
       host.readInput(added);
       return added.promise;
     });
@@ -95,7 +100,7 @@ export function contextOf(host: ContextHost, scope: Scope): WorkflowContext {
       second?: ScopeWork,
       ...surplus: unknown[]
     ) =>
-      guarded(host, () => {
+      guarded(host, scope, () => {
         warnOfSurplus("ctx.scope", surplus);
         const [options, work] =
           typeof first === "function" && second === undefined
@@ -103,10 +108,34 @@ export function contextOf(host: ContextHost, scope: Scope): WorkflowContext {
             : [first as ScopeOptions, second];
         const ask = scopeAsk(name, options, scope.rules);
         functionGiven(work, `the work of scope "${name}"`);
-        return runScope(host, scopes.open(ask, scope), must(work));
+        return runScope(host, scopes.open(namedIn(scope, ask), scope), must(work));
+      }),
+    map: (
+      name: string,
+      list: Iterable<unknown>,
+      first: object | ItemWork,
+      second?: ItemWork,
+      ...surplus: unknown[]
+    ) =>
+      guarded(host, scope, () => {
+        warnOfSurplus("ctx.map", surplus);
+        const [options, given] =
+          typeof first === "function" && second === undefined
+            ? [undefined, first as ItemWork]
+            : [first as MapOptions<unknown>, second];
+        const items = mapItemsOf(name, list, options);
+        const work = must(functionGiven(given, `the work of map "${name}"`));
+        const runItem = (item: Scope, index: number): Promise<unknown> =>
+          runScope(host, item, (ctx) => work(ctx, items.values[index] as never, index));
+        return new RunningMap(namedIn(scope, { name }).name, scope, {
+          calls,
+          scopes,
+          items,
+          runItem,
+        }).promise;
       }),
     rollback: (...surplus: unknown[]) =>
-      guarded(host, () => {
+      guarded(host, scope, () => {
         warnOfSurplus("ctx.rollback", surplus);
         const rollback = scopes.rollback(scope, host.rules);
         // Avoid an unhandled rejection: the code may await the promise later, or never.
@@ -114,8 +143,13 @@ export function contextOf(host: ContextHost, scope: Scope): WorkflowContext {
         return rollback;
       }),
     restart: (input?: unknown, ...surplus: unknown[]) =>
-      guarded(host, () => {
+      guarded(host, scope, () => {
         warnOfSurplus("ctx.restart", surplus);
+        if (scope.item !== undefined)
+          throw new TrubaError(
+            "BADVALUE",
+            `ctx.restart was called in ${callText(must(scope.item.call))}, and would drop the other items; call it after the map`,
+          );
         // A branch that was stopped must not end the run.
         if (scope.path.every(({ state, call: opener }) => state === "open" || opener === undefined))
           host.restart(input, scope);
@@ -130,7 +164,9 @@ export function contextOf(host: ContextHost, scope: Scope): WorkflowContext {
 
 function runScope(host: ContextHost, scope: Scope, work: ScopeWork): Promise<unknown> {
   const end = (outcome: ScopeOutcome): void => {
-    if (host.admitsCall()) host.scopes.end(scope, outcome);
+    if (!host.admitsCall()) return;
+    if (scope.item === scope && "error" in outcome) host.scopes.abandon(scope, outcome.error);
+    else host.scopes.end(scope, outcome);
   };
   new Promise((resolve) => resolve(work(contextOf(host, scope)))).then(
     (value) => end({ value }),
@@ -139,10 +175,24 @@ function runScope(host: ContextHost, scope: Scope, work: ScopeWork): Promise<unk
   return must(scope.call).promise;
 }
 
+/** Within an item, a name begins with the item's. */
+function namedIn<Named extends { readonly name: string }>({ item }: Scope, ask: Named): Named {
+  return item === undefined ? ask : { ...ask, name: `${must(item.call).name}/${ask.name}` };
+}
+
+/** A retry reopens single items, which is safe only if no other call has followed from them. */
+function checkIndependence({ currentItem }: CallTree, scope: Scope): void {
+  if (currentItem === undefined || scope.path.includes(currentItem)) return;
+  const text = `${callText(must(currentItem.call))} has led to a call of another ctx than its own; use the ctx that map passes to its function, and its option concurrency instead of a shared limiter`;
+  throw new TrubaError("BADVALUE", text);
+}
+
 /** A call that is not admitted, or whose arguments are invalid, never settles. */
-function guarded(host: ContextHost, call: () => Promise<unknown>): Promise<never> {
+function guarded(host: ContextHost, scope: Scope, call: () => Promise<unknown>): Promise<never> {
   try {
-    return host.admitsCall() ? (call() as Promise<never>) : never();
+    if (!host.admitsCall()) return never();
+    checkIndependence(host.calls, scope);
+    return call() as Promise<never>;
   } catch (error) {
     host.fail(error);
     return never();

@@ -16,6 +16,7 @@ import { Cancelled } from "../errors.ts";
 import type { Failures } from "./failures.ts";
 import { Losers } from "./losers.ts";
 import type { Undo, Undos } from "./undos.ts";
+import { CallSet } from "./call-index.ts";
 
 export class Scopes {
   readonly losers = new Losers();
@@ -28,6 +29,8 @@ export class Scopes {
   readonly #calls: CallTree;
   readonly #undos: Undos;
   readonly #failures: Failures;
+  /** The calls of the open scopes that have begun to end or to roll back. */
+  readonly #watched = new CallSet<Call>();
   /** The scopes with a rollback that began under rules 3, and so cancels failed children. */
   readonly #rollingBackChildren = new Set<Scope>();
 
@@ -52,8 +55,10 @@ export class Scopes {
    */
   get ending(): Scope[] {
     if (!this.isUsed) return [];
-    const { root, open } = this.#calls;
-    const inner = [...open.values()].flatMap((call) => call.inner ?? []);
+    const { root } = this.#calls;
+    const inner = this.#watched
+      .list()
+      .flatMap(({ state, inner: scope }) => (state === "closed" ? [] : must(scope)));
     return [root, ...inner].filter(({ stop, state }) => stop !== undefined || state === "settled");
   }
 
@@ -61,17 +66,18 @@ export class Scopes {
     this.#isCodeOver = true;
   }
 
-  open(ask: Ask & ScopeAsk, outer: Scope): Scope {
+  open(ask: Ask & ScopeAsk, outer: Scope, occurrence?: number): Scope {
     this.#isUsed = true;
-    return this.#calls.add(ask, outer).openScope(ask);
+    return this.#calls.add(ask, outer, occurrence).openScope(ask);
   }
 
   /** Begins to end a scope. With a value, the finished steps of the `returning` scopes are kept. */
   end(scope: Scope, outcome: ScopeOutcome, returning: readonly Scope[] = [scope]): void {
     if (scope.state !== "open") return;
     const isKept = (undo: Undo): boolean => returning.includes(ownerOf(undo));
-    const kept = new Set("value" in outcome ? this.#undos.stack.filter(isKept) : []);
+    const kept = new Set("value" in outcome ? this.#undos.within(scope).filter(isKept) : []);
     scope.end(outcome);
+    this.#watched.add(must(scope.call));
     if ("error" in outcome) this.undone.add(scope.call?.key);
     const stop = this.endedBy(scope).length > 0 ? scope.beginStop() : scope.stop;
     const undoAll = async (): Promise<void> => {
@@ -89,11 +95,20 @@ export class Scopes {
       .then(() => scope.state === "closed" || scope.settle(failedUndo));
   }
 
+  /** Ends a map or an item that has failed. Its work stays as it is, so that a retry can go on. */
+  abandon(scope: Scope, error: unknown): void {
+    void scope.afterRollbacks(async () => {
+      if (scope.state !== "open") return;
+      scope.abandon(error);
+      this.#watched.add(must(scope.call));
+    });
+  }
+
   /** Ends the scopes that are open when the code returns, or restarts in the scope `from`. */
   endAll(from: Scope): void {
     if (!this.isUsed) return;
     for (const { inner, scope } of this.#calls.open.values()) {
-      if (inner === undefined || scope !== this.#calls.root) continue;
+      if (inner === undefined || ownerOf({ scope }) !== this.#calls.root) continue;
       const isLeft = from.path.includes(inner);
       this.end(
         inner,
@@ -109,8 +124,7 @@ export class Scopes {
     const { hasUndoFailed } = scope;
     const call = must(scope.call);
     const outcome = must(scope.outcome);
-    this.#calls.close(call);
-    scope.close();
+    this.#closeCall(call);
     const give = (): void => this.#giveOutcome(scope, outcome, hasUndoFailed);
     assert(this.#afterLosers === undefined, "two outcomes reach the code together");
     if (!this.isCodeOver && this.losers.maybeReject(scope)) this.#afterLosers = give;
@@ -119,14 +133,24 @@ export class Scopes {
 
   #giveOutcome(scope: Scope, outcome: ScopeOutcome, hasUndoFailed: boolean): void {
     const call = must(scope.call);
-    if ("value" in outcome) return call.resolve(outcome.value);
-    const cause = this.#failures.of(outcome.error);
+    if ("value" in outcome) {
+      if (scope.item === scope) this.#failures.itemSucceeded(scope);
+      return call.resolve(outcome.value);
+    }
+    if (scope.item === scope) this.#failures.itemFailed(scope, outcome.error);
+    else if (scope.isAbandoned) this.#failures.mapFailed(scope, outcome.error);
+    else this.#addFailure(scope, outcome.error, hasUndoFailed);
+    if (!this.isCodeOver) call.reject(outcome.error);
+  }
+
+  #addFailure(scope: Scope, error: unknown, hasUndoFailed: boolean): void {
+    const call = must(scope.call);
+    const cause = this.#failures.of(error);
     // A retry resumes at a failed undo. Otherwise it reopens the scope, with a new deadline.
     const resumes = hasUndoFailed && cause !== undefined;
     const places = [...(cause?.places ?? []), ...(resumes ? call.places.slice(-1) : call.places)];
     const isFinal = !resumes && (scope.hasUndone || cause?.isFinal === true);
-    this.#failures.add({ call: cause?.call, places, isFinal }, outcome.error);
-    if (!this.isCodeOver) call.reject(outcome.error);
+    this.#failures.add(scope, { call: cause?.call, places, isFinal }, error);
   }
 
   /** Version 0.5.0 stopped nothing. Without a stop, the order of microtasks must stay as it was. */
@@ -136,6 +160,7 @@ export class Scopes {
     return scope.afterRollbacks(async () => {
       if (rules > 1 && scope.state === "open") {
         scope.beginRollback(cause);
+        if (scope.call !== undefined) this.#watched.add(scope.call);
         this.undone.add(scope.call?.key);
         if (rules >= 3) this.#rollingBackChildren.add(scope);
       }
@@ -144,7 +169,7 @@ export class Scopes {
           ? await scope.beginStop().ended
           : undefined;
         for (let undo; (undo = this.#nextUndo(scope));) {
-          this.#failures.hasRolledBack ||= scope.state === "open";
+          if (scope.state === "open") this.#failures.noteRollback(scope);
           await undo.promise;
         }
         if (childError !== undefined) throw childError;
@@ -161,6 +186,9 @@ export class Scopes {
     const open = this.#calls
       .within(scope)
       .filter((call) => (isCancel ? call.type !== "undo" : scope.ends(call)));
+    // A map may have thousands of failed children, and ends a scope for each item.
+    if (scope.call && !scope.calls.some((call) => failedChildren.has(call as Call<ChildAsk>)))
+      return open;
     const undoesAll = isCancel || (scope.state !== "open" && !scope.hasReturned);
     const isRolledBack = (child: Call): boolean =>
       this.#rollingBackChildren.has(scope) && scope.ends(child);
@@ -175,7 +203,7 @@ export class Scopes {
     this.#addChildUndos(ended, failedChildren);
     const places = [...must(scope.stop).places, this.#calls.place];
     const isFinal = ended.some(({ type, begun }) => type === "child" && begun !== undefined);
-    if (scope.state === "open") this.#failures.add({ places, isFinal });
+    if (scope.state === "open") this.#failures.add(scope, { places, isFinal });
     else must(scope.call).places.push(...places);
     if (isFinal) scope.noteUndo();
     for (const call of ended) this.#drop(call, scope, !scope.hasReturned);
@@ -199,11 +227,12 @@ export class Scopes {
    * outcome that has waited for that. Returns whether it did either.
    */
   dropLateCalls(throws: boolean): boolean {
-    if (!this.isUsed) return false;
-    const { open } = this.#calls;
-    if ([...open.values()].some(dropperOf)) {
+    const { fresh } = this.#calls;
+    const late = this.isUsed ? fresh.filter(({ state }) => state !== "closed") : [];
+    fresh.length = 0;
+    if (late.some(dropperOf)) {
       this.losers.guard(() => {
-        for (const call of open.values()) {
+        for (const call of late) {
           const by = dropperOf(call);
           if (by !== undefined) this.#drop(call, by, throws && !by.hasReturned);
         }
@@ -219,10 +248,11 @@ export class Scopes {
   /** A deferred call starts after the rollback, unless the code has ended by then. */
   releaseDeferred(): void {
     if (!this.isUsed) return;
-    for (const call of this.#calls.open.values()) {
+    for (const call of this.#calls.index.deferred.list()) {
       if (call.state !== "deferred") continue;
       if (this.isCodeOver) this.#calls.close(call);
-      else if (call.scope.rollbackCause === undefined) call.release();
+      else if (call.scope.rollbackCause === undefined)
+        this.#calls.change(call, () => call.release());
     }
   }
 
@@ -243,11 +273,16 @@ export class Scopes {
     return scope.state === "closed" ? undefined : this.#undos.next(scope, kept);
   }
 
+  #closeCall(call: Call): void {
+    this.#calls.close(call);
+    call.inner?.close();
+    this.#watched.delete(call);
+  }
+
   #drop(call: Call, by: Scope, throws: boolean): void {
     if (this.#calls.failedChildren.delete(call as Call<ChildAsk>)) return;
     if (call.state !== "finished") this.#undos.abandoned(call);
-    this.#calls.close(call);
-    call.inner?.close();
+    this.#closeCall(call);
     if (this.isCodeOver) return;
     if (!throws) return this.losers.add(call, () => cancellationBy(by));
     if (call.inner !== undefined) this.losers.maybeReject(call.inner);

@@ -6,7 +6,7 @@
 import { assert, must } from "../../../base/assert.ts";
 import { TrubaError } from "../../../base/errors.ts";
 import { limits } from "../../../base/limits.ts";
-import { present } from "../../../base/present.ts";
+import { present, without } from "../../../base/present.ts";
 import { graceOf, type Graces } from "../../../protocol/graces.ts";
 import type { RequestOf } from "../../../protocol/verbs/requests.ts";
 import type { RunState } from "../../../protocol/results/workflow-results.ts";
@@ -16,7 +16,7 @@ import { type Call, hasUndo, type Scope, type Stop, stopperOf } from "./call-tre
 import { callText, type ChildAsk } from "./calls.ts";
 import { ChildUndos } from "./child-undos.ts";
 import { Cancelled } from "../errors.ts";
-import type { HistoryWriter } from "./history-writer.ts";
+import type { CallOutcome, HistoryWriter } from "./history-writer.ts";
 import { noteLoss } from "./leftovers.ts";
 import { recordedError } from "./recorded-error.ts";
 import type { Replay } from "./replay.ts";
@@ -147,12 +147,19 @@ export class Stops {
     const call = must(scope.call);
     const outcome = must(scope.outcome);
     const happened =
-      "error" in outcome
-        ? ({ event: "error", error: recordedError(outcome.error) } as const)
-        : ({ event: "done" } as const);
+      "error" in outcome ? this.#failureOf(scope, outcome.error) : ({ event: "done" } as const);
     if (!(await history.add(call, { ...happened, ...this.#settling([call]) })))
       replay.calls.close(call);
     return true;
+  }
+
+  #failureOf(scope: Scope, thrown: unknown): CallOutcome {
+    const { failures } = this.#parts.replay;
+    const error = recordedError(thrown);
+    const origin = scope.item === scope ? failures.of(thrown)?.call : undefined;
+    if (origin === undefined) return { event: "error", error };
+    const several = failures.hasSeveral(scope) && { origin: origin.key };
+    return { event: "error", error: without(error, "stack"), ...several };
   }
 
   #settling(closing: readonly Call[]): { settlesLosers: true } | undefined {

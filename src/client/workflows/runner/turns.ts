@@ -45,6 +45,8 @@ export class Turns {
   hasUnfetched = false;
   /** The steps that the next writes name as running. */
   running: readonly RunningStep[] = [];
+  /** The counts of `counted-attempts.ts`, if they have changed. */
+  unwrittenAttempts: string | undefined;
   /** The history, including unwritten records. */
   readonly records: Uint8Array[];
   bytes: number;
@@ -82,7 +84,7 @@ export class Turns {
 
   /** Whether a record is unwritten. Nothing depends on events. */
   get hasUnwritten(): boolean {
-    return this.unwritten.hasRecords;
+    return this.unwritten.hasRecords || this.unwrittenAttempts !== undefined;
   }
 
   /** The estimated log time. */
@@ -202,6 +204,7 @@ export class Turns {
       ...(records.length > 0 && { records }),
       ...(entries.some((entry) => entry.needsRules3) && { rules: 3 }),
       ...(output !== undefined && { output }),
+      ...(this.unwrittenAttempts !== undefined && { attempts: this.unwrittenAttempts }),
       ...(used.length > 0 && { used: JSON.stringify(used) }),
       ...(namesSteps && { running: JSON.stringify(this.running) }),
       ...end,
@@ -225,6 +228,7 @@ export class Turns {
       });
       this.#learn(answer as ResponseOf<"workflow.turn">);
       this.heldAtMs = sentAtMs;
+      if (this.unwrittenAttempts === request.attempts) this.unwrittenAttempts = undefined;
       return responses;
     } catch (error) {
       this.isStale ||= wasStale;

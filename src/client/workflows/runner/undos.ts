@@ -41,6 +41,8 @@ export class Undos {
   #hasRules3 = false;
   readonly #losses = new Map<string, Loss>();
   readonly #owed = new Set<Undo>();
+  /** The part of the stack for each scope but the run, with the undos of its inner scopes. */
+  readonly #byScope = new Map<Scope, Undo[]>();
   #round = 0;
 
   constructor(calls: CallTree) {
@@ -87,6 +89,10 @@ export class Undos {
       }
   }
 
+  within(scope: Scope): readonly Undo[] {
+    return scope.call === undefined ? this.stack : (this.#byScope.get(scope) ?? []);
+  }
+
   /** Whether the history must record that an attempt of this call starts. */
   needsStart(call: Call): boolean {
     return call.type === "step" && call.undoesUnfinished && !this.#unfinished.has(call.key);
@@ -94,8 +100,9 @@ export class Undos {
 
   succeeded(call: Call, result: unknown): void {
     this.#losses.delete(call.key);
-    if (call.type !== "undo") this.#push(call, result);
-    else this.stack.splice(this.stack.lastIndexOf(this.#undoOf(call)), 1);
+    if (call.type !== "undo") return this.#push(call, result);
+    const undo = this.#undoOf(call);
+    for (const stack of this.#stacksOf(undo)) stack.splice(stack.lastIndexOf(undo), 1);
   }
 
   failed(call: Call, { message }: Error): void {
@@ -111,7 +118,8 @@ export class Undos {
     const { name } = undoOfCall(child);
     const workflow = child.definition.name;
     const ask = { type: "undo", name, workflow, child, round: this.#round } as const;
-    this.stack.unshift({ ask, of: child, scope: child.scope });
+    const undo = { ask, of: child, scope: child.scope };
+    for (const stack of this.#stacksOf(undo)) stack.unshift(undo);
   }
 
   /** The call has failed, or was dropped. */
@@ -132,12 +140,20 @@ export class Undos {
   /** The call of a scope's next undo: one that is already open, or else a new one for the last. */
   next(scope: Scope, kept?: ReadonlySet<Undo>): Call | undefined {
     const isOwn = (undo: Undo): boolean => scope.contains(undo) && kept?.has(undo) !== true;
-    const open = this.#calls.within(scope).find(({ type }) => type === "undo");
-    const next = open === undefined ? this.stack.findLast(isOwn) : this.#undoOf(open);
+    const open = this.#calls.index.undos.list().find((call) => scope.contains(call));
+    const next = open === undefined ? this.within(scope).findLast(isOwn) : this.#undoOf(open);
     if (next === undefined) return undefined;
     assert(next.call === open, "an undo runs twice at a time");
     next.isDue = isOwn;
     return (next.call ??= this.#calls.add(next.ask, next.scope, next.of.occurrence));
+  }
+
+  #stacksOf({ scope }: Undo): Undo[][] {
+    return scope.path.map((each) => {
+      if (each.call === undefined) return this.stack;
+      if (!this.#byScope.has(each)) this.#byScope.set(each, []);
+      return must(this.#byScope.get(each));
+    });
   }
 
   #undoOf(call: Call): Undo {
@@ -154,10 +170,11 @@ export class Undos {
     const work = (step: StepContext): unknown => compensate(result, step);
     const { name } = undoOfCall(call);
     const rules = { undo: undefined, graceMs: undefined, undoesUnfinished: false };
-    this.stack.push({
+    const added: Undo = {
       ask: { ...undo, ...rules, type: "undo", name, work, keyed },
       of: call,
       scope,
-    });
+    };
+    for (const stack of this.#stacksOf(added)) stack.push(added);
   }
 }

@@ -15,7 +15,7 @@ import { type RunSignal, replacedChild } from "../../../protocol/verbs/workflow-
 import type { Caller } from "../../caller.ts";
 import { notSupported } from "../../older-server.ts";
 import { startOfChild } from "./call-inputs.ts";
-import { type Call, isWork, stopperOf } from "./call-tree.ts";
+import { type Call, stopperOf } from "./call-tree.ts";
 import { callText, type ChildAsk, type TaskAsk } from "./calls.ts";
 import { parsed, type WorkflowDefinition, type WorkflowValue } from "../definition.ts";
 import type { CallOutcome, HistoryWriter } from "./history-writer.ts";
@@ -54,11 +54,11 @@ export class Waits {
     this.#parts = parts;
   }
 
-  /** The calls that a deadline, a signal, a child or a task can end now. */
+  /** The calls that a deadline or a signal can end now. */
   get active(): Call[] {
     const { calls, end } = this.#parts.replay;
-    return [...calls.open.values()].filter((call) => {
-      if (call.begun === undefined || stopperOf(call) !== undefined) return false;
+    return calls.index.waits.list().filter((call) => {
+      if (stopperOf(call) !== undefined) return false;
       // A failed run waits for its running steps, which their scope's deadline still stops.
       return call.inner === undefined
         ? end === undefined
@@ -66,16 +66,27 @@ export class Waits {
     });
   }
 
-  /** Begins the new waits, and ends the first one that can. Returns whether one has ended. */
+  /** Begins the new waits, and ends the first one that can. Returns whether the code has run. */
   async advance(): Promise<boolean> {
     const { replay, turns } = this.#parts;
-    for (const call of replay.calls.open.values())
-      if (!isWork(call) && call.begun === undefined && stopperOf(call) === undefined)
-        await this.#begin(call);
-    const ended = firstEndedWait(this.active, turns.signals, turns.knownAtMs);
+    const unbegun = replay.calls.index.unbegun.list().filter((call) => !stopperOf(call));
+    for (const call of unbegun) if (call.type !== "item") await this.#begin(call);
+    const ended = firstEndedWait(this.active, turns, this.#awaiting);
     if (ended !== undefined) await this.end(ended);
-    return ended !== undefined;
+    return ended !== undefined || (unbegun.length > 0 && this.#maybeStartItem(unbegun));
   }
+
+  async #maybeStartItem(unbegun: readonly Call[]): Promise<boolean> {
+    const { replay, history } = this.#parts;
+    const start = unbegun.find((call) => call.type === "item" && call.hasCapacity());
+    return start !== undefined && replay.end === undefined && history.add(start, { event: "done" });
+  }
+
+  readonly #awaiting = ({ name }: RunSignal): Call | undefined => {
+    const { calls, end } = this.#parts.replay;
+    const call = calls.index.awaiting(name);
+    return call === undefined || end !== undefined || stopperOf(call) ? undefined : call;
+  };
 
   /** Records the end of a child or task that is being stopped, or else that its result is lost. */
   async endStopped(call: Call, signal: RunSignal): Promise<void> {
@@ -106,13 +117,16 @@ export class Waits {
 
   async #begin(call: Call): Promise<void> {
     const { caller, replay, turns, history } = this.#parts;
+    const map = call.type === "scope" ? call.map : undefined;
+    if (map !== undefined && !caller.supports("maps"))
+      return replay.overrule(notSupported("maps", "ctx.map"));
     if (call.type === "scope" && !caller.supports("scopes"))
       return replay.overrule(notSupported("scopes", "ctx.scope"));
     // A child that the code has not awaited still starts; other waits are dropped at its end.
     if (call.type === "child" && this.#parts.mayBegin(call)) await this.#beginChild(call);
     if (!("deadline" in call) || replay.end !== undefined) return;
     const untilMs = call.deadline(turns.nowMs);
-    await history.add(call, { event: "begun", ...(untilMs < Infinity && { untilMs }) });
+    await history.add(call, { event: "begun", ...map, ...(untilMs < Infinity && { untilMs }) });
   }
 
   async #beginChild(call: Call<ChildAsk>): Promise<void> {
@@ -190,10 +204,9 @@ export class Waits {
 /** `signals` holds all unused signals sent up to `knownAtMs`, oldest first. */
 function firstEndedWait(
   waits: readonly Call[],
-  signals: ReadonlySet<RunSignal>,
-  knownAtMs: number,
+  { signals, knownAtMs }: Turns,
+  awaiting: (end: RunSignal) => Call | undefined,
 ): EndedWait | undefined {
-  if (waits.length === 0) return undefined;
   let first: EndedWait | undefined;
   for (const call of waits) {
     const atMs = call.untilMs;
@@ -203,7 +216,8 @@ function firstEndedWait(
   for (const signal of signals) {
     // If a signal and a deadline fall in the same millisecond, the signal wins.
     if (signal.atMs > (first?.atMs ?? Infinity)) break;
-    const call = waits.find((each) => awaits(each, signal));
+    const call =
+      signal.type === "signal" ? waits.find((each) => awaits(each, signal)) : awaiting(signal);
     if (call !== undefined) return { call, signal, atMs: signal.atMs };
   }
   return first;
@@ -219,7 +233,6 @@ export function childError({ type, name, data }: RunSignal): RecordedError {
   return recordedError(new TrubaError(code, `child run "${name}" was ${type}`));
 }
 
-function awaits(call: Call, { type, name }: RunSignal): boolean {
-  if (type === "signal") return call.type === "waitFor" && call.signals.includes(name);
-  return (call.begun?.child?.id ?? call.begun?.task?.call) === name;
+function awaits(call: Call, { name }: RunSignal): boolean {
+  return call.type === "waitFor" && call.signals.includes(name);
 }

@@ -16,6 +16,7 @@ import {
 } from "../../../protocol/workflow-history.ts";
 import { keysIn, qualifiedLabel } from "../recorded-events.ts";
 import type { RunName } from "../run-errors.ts";
+import { MapOrder } from "./map-order.ts";
 
 /** A call, since a retry with `only` or `from` last repeated it. */
 export interface GraphCall extends CallName {
@@ -37,8 +38,7 @@ export class CallGraph {
   readonly events: readonly HistoryEvent[];
   /** In the order of their first records. */
   readonly calls: readonly GraphCall[];
-  /** The applied places, by rank. */
-  readonly order: readonly number[];
+  readonly maps: MapOrder;
   readonly kept: ReadonlySet<number>;
   /** What the worker of a failed run has marked for a plain retry. {@link order} still has it. */
   readonly marked: ReadonlySet<number>;
@@ -46,7 +46,11 @@ export class CallGraph {
   readonly unreached = new Map<string, GraphCall>();
   /** The keys of the calls whose start some execution has noted, as for `undoUnfinished`. */
   readonly noted = new Set<string>();
-  readonly #ranks: ReadonlyMap<number, number>;
+  readonly #applied: readonly number[];
+  #order: readonly number[];
+  #ranks: ReadonlyMap<number, number>;
+  /** The repeated calls that a stop has undone before they had a new record. */
+  readonly #undone: readonly GraphCall[];
   readonly #byKey = new Map<string, GraphCall>();
   readonly #byLabel = new Map<string, GraphCall[]>();
   /** For each retry that has repeated finished calls: its place, and that of their first result. */
@@ -59,14 +63,14 @@ export class CallGraph {
       last?.event === "failed" ? events.slice(0, -1) : events,
     );
     this.events = events;
-    this.order = [...applied.keys()];
+    this.maps = new MapOrder(events);
+    this.#order = this.#applied = [...applied.keys()];
     this.kept = new Set(kept.keys());
     this.marked = new Set(last?.event === "failed" ? last.skips : []);
     this.#ranks = new Map(this.order.map((place, rank) => [place, rank]));
     for (const [place, event] of events.entries()) this.#add(event, place);
-    // A stop may undo a repeated call before that has a new record.
-    const undone = [...this.unreached.values()].filter((call) => this.undoOf(call) !== undefined);
-    for (const call of undone) {
+    this.#undone = [...this.unreached.values()].filter((call) => this.undoOf(call) !== undefined);
+    for (const call of this.#undone) {
       this.unreached.delete(call.key);
       this.#byKey.set(call.key, call);
     }
@@ -75,10 +79,32 @@ export class CallGraph {
     const needed = new Set(present.flatMap((call) => [call, ...this.scopesOf(call)]));
     this.calls = all.filter((call) => needed.has(call));
     for (const call of this.calls) this.#index(call);
-    for (const call of undone)
+    this.#rankCalls();
+  }
+
+  /** The applied places, by rank. */
+  get order(): readonly number[] {
+    return this.#order;
+  }
+
+  /**
+   * Ranks the events anew, so that the other items of a map come before these ranks. The cut of a
+   * plan holds only until the next plan has called this.
+   */
+  rankLast(ranks: readonly number[]): void {
+    if (this.maps.items.size === 0) return;
+    const changed = new Set(ranks.flatMap((rank) => this.#order[rank] ?? []));
+    this.#order = this.maps.withChangesLast(this.#applied, changed);
+    this.#ranks = new Map(this.#order.map((place, rank) => [place, rank]));
+    this.#rankCalls();
+  }
+
+  #rankCalls(): void {
+    for (const call of this.calls) this.#rank(call);
+    for (const call of this.#undone)
       Object.assign(call, { isDropped: true, lastRank: must(this.undoOf(call)).lastRank });
     for (const [rank, place] of this.order.entries()) {
-      const event = must(events[place]);
+      const event = must(this.events[place]);
       for (const key of event.event === "stop" ? event.dropped : [])
         Object.assign(this.#byKey.get(key) ?? {}, { isDropped: true, lastRank: rank });
     }
@@ -86,7 +112,11 @@ export class CallGraph {
 
   /** The calls that a retry may name. */
   get targets(): GraphCall[] {
-    return this.calls.filter(({ type }) => type !== "undo");
+    return this.calls.filter(({ type }) => type !== "undo" && type !== "item");
+  }
+
+  byKey(key: string | undefined): GraphCall | undefined {
+    return this.#byKey.get(key ?? "");
   }
 
   named(label: string): readonly GraphCall[] {
@@ -127,7 +157,10 @@ export class CallGraph {
   /** From the inside out. */
   scopesOf(call: GraphCall): GraphCall[] {
     const scopes = new Set([call]);
-    for (const { latest } of scopes) scopes.add(this.#byKey.get(latest?.scope ?? "") ?? call);
+    for (const { latest } of scopes)
+      scopes.add(
+        this.byKey(latest?.scope) ?? this.byKey(this.maps.mapOf(latest?.scope ?? "")) ?? call,
+      );
     return [...scopes].slice(1);
   }
 
@@ -185,20 +218,30 @@ export class CallGraph {
     for (const key of renews) this.unreached.delete(key);
   }
 
-  #index(call: GraphCall): void {
-    const { type, name, occurrence, cause, places } = call;
+  #rank(call: GraphCall): void {
+    const { cause, places } = call;
     const causeRank = cause === undefined ? Infinity : cause < 0 ? -1 : this.rankOf(cause);
     const isWaiting = this.placesOf(call).some((place) => this.kept.has(place));
     call.causeRank = Math.min(isWaiting ? Infinity : causeRank, this.firstRankOf(call) - 1);
     call.lastRank = this.rankOf(must(places.at(-1)));
+  }
+
+  #index(call: GraphCall): void {
+    const { type, name, occurrence } = call;
     if (occurrence > 1) this.#sharedNames.add(`${type} ${name}`);
-    for (const label of type === "undo" ? [] : [labelOfCall(call), qualifiedLabel(call)])
+    for (const label of type === "undo" || type === "item"
+      ? []
+      : [labelOfCall(call), qualifiedLabel(call)])
       this.#byLabel.set(label, [...(this.#byLabel.get(label) ?? []), call]);
   }
 }
 
 function isResult(event: HistoryEvent): boolean {
-  return (event.event === "done" || event.event === "timeout") && event.type !== "scope";
+  return (
+    (event.event === "done" || event.event === "timeout") &&
+    event.type !== "scope" &&
+    event.type !== "item"
+  );
 }
 
 export function lowest(ranks: readonly number[]): number {

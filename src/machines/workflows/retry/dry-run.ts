@@ -85,6 +85,7 @@ function fatesOf({ states, plan, replaced }: Visit): Map<GraphCall, Fate> {
   const mayGetOlderWorker = !states.needsRules3(plan);
   for (const call of [...plan.repeated, ...states.graph.unreached.values()]) {
     if (states.run.cancelRequested && call.type !== "undo") continue;
+    if (call.type === "item") continue;
     // Going back skips an undo together with its call.
     if (call.type === "scope" || (call.type === "undo" && plan.mode !== "plain")) continue;
     const mayChange =
@@ -96,7 +97,7 @@ function fatesOf({ states, plan, replaced }: Visit): Map<GraphCall, Fate> {
     fates.set(call, call.type === "task" && mayGetOlderWorker ? { ...fate, key: "new" } : fate);
   }
   for (const call of plan.kept) {
-    if (call.causeRank < plan.cut || call.type === "scope") continue;
+    if (call.causeRank < plan.cut || call.type === "scope" || call.type === "item") continue;
     const mayChange =
       followsFinished(call) && call.type !== "child" && states.stateOf(call) === "failed";
     const change = mayChange && { key: "newIfChanged" as const, ...lossOf(states, call) };

@@ -128,11 +128,21 @@ export function failedCallsOf({ notes }: RunTables, states: RunCallStates): Grap
   const { graph, run } = states;
   if (run.cancelRequested) return [];
   const { message, call: originKey } = JSON.parse(must(notes.outcome(run))) as StoredRunError;
+  // A map stands for its failed items, also before it has ended.
+  const maps = new Set(
+    graph.calls.flatMap(({ key, latest }) =>
+      latest?.event === "error" ? graph.maps.mapOf(key) : [],
+    ),
+  );
   const failed = graph.targets.filter(
     (call) =>
-      states.stateOf(call) === "failed" &&
+      (states.stateOf(call) === "failed" ||
+        (states.stateOf(call) === "open" && maps.has(call.key))) &&
       !call.isDropped &&
-      (hasEffect(call) || graph.timeoutOf(call) !== undefined),
+      graph.maps.itemOf(call.key) === undefined &&
+      (hasEffect(call) ||
+        graph.timeoutOf(call) !== undefined ||
+        graph.maps.isIndexed.has(call.key)),
   );
   const origin = failed.find(({ key }) => key === originKey);
   const origins = origin
@@ -182,8 +192,9 @@ function stuckRunOf(tables: RunTables, failed: RunRow): RunRow | undefined {
 function stuckChildOf(tables: RunTables, run: RunRow): RunRow | undefined {
   const states = statesOf(tables, run);
   const failed = states ? failedCallsOf(tables, states) : [];
-  if (!states || "obstacle" in planOnly(states.graph, states, new Set(failed))) return undefined;
-  for (const child of failed.flatMap((call) => states.childOf(call) ?? [])) {
+  const plan = states && planOnly(states.graph, states, new Set(failed));
+  if (!states || !plan || "obstacle" in plan) return undefined;
+  for (const child of plan.named.flatMap((call) => states.childOf(call) ?? [])) {
     const stuck = stuckRunOf(tables, child);
     if (stuck !== undefined) return stuck;
   }
@@ -212,7 +223,7 @@ function adviceFor(tables: RunTables, states: RunCallStates): ErrorOutcome | und
     names: calls.slice(0, listedCount).map((call) => shortLabel(states, call)),
     count: calls.length,
   });
-  const later = plan.kept.filter(({ causeRank }) => causeRank >= plan.cut);
+  const later = plan.kept.filter(({ type, causeRank }) => type !== "item" && causeRank >= plan.cut);
   return storedRefusal(
     "needsOnly",
     name.workflow,
@@ -231,6 +242,7 @@ function refusalOfOnly(
   const label = shortLabel(states, call);
   if (obstacle === "running") return storedRefusal("onlyRunning", workflow, id, label);
   if (obstacle === "childInput") return storedRefusal("onlyChildInput", workflow, id, label);
+  if (obstacle === "indexed") return storedRefusal("onlyIndexed", workflow, id, label);
   if (obstacle === "sharedName")
     return storedRefusal(
       "onlySharedName",

@@ -28,7 +28,7 @@ export interface RetryPlan {
 
 /** Why there is no plan, and the call that shows it. */
 export interface Obstacle {
-  readonly obstacle: "undone" | "undoFailed" | "sharedName" | "running" | "childInput";
+  readonly obstacle: "undone" | "undoFailed" | "sharedName" | "running" | "childInput" | "indexed";
   readonly call: GraphCall;
 }
 
@@ -47,21 +47,17 @@ export function planOnly(
   states: CallStates,
   given: ReadonlySet<GraphCall>,
 ): RetryPlan | Obstacle {
-  // A scope stands for the failed calls in it.
-  const named = graph.targets.filter(
-    (call) =>
-      given.has(call) ||
-      (states.stateOf(call) === "failed" && graph.scopesOf(call).some((each) => given.has(each))),
-  );
+  const named = namedBy(graph, states, given);
   const reopened = new Set(named.flatMap((call) => [call, ...graph.scopesOf(call)]));
   // The failures that a plain retry would repeat must come back as kept ones.
   const marked = [...graph.marked].filter((place) => reachesCode(graph, place));
-  const cut = lowest([
-    graph.order.length,
+  const changes = (): number[] => [
     ...[...reopened].map(endRankOf),
     ...timeoutRanks(graph, [...reopened]),
     ...marked.map((place) => graph.rankOf(place)),
-  ]);
+  ];
+  graph.rankLast(changes());
+  const cut = lowest([graph.order.length, ...changes()]);
   const isKept = (call: GraphCall): boolean =>
     !reopened.has(call) && hasKeepableEvents(graph, call);
   const affected = graph.calls.filter((call) => reopened.has(call) || isCut(call, cut));
@@ -77,6 +73,10 @@ export function planFrom(
   const own = new Set(
     graph.calls.filter((call) => call === target || graph.scopesOf(call).includes(target)),
   );
+  graph.rankLast([
+    ...[...own].map((call) => graph.firstRankOf(call)),
+    ...timeoutRanks(graph, graph.scopesOf(target)),
+  ]);
   const cut = cutBefore(graph, target, own);
   if (typeof cut !== "number") return cut;
   const undone = graph.targets.filter((call) => isUndoneSince(graph, call, cut));
@@ -96,7 +96,10 @@ export function planFrom(
       (!call.isDropped && call.latest?.event === "begun" && states.isStopped(call)),
   );
   const doubtful = affected.filter(
-    (call) => hasEffect(call) && !own.has(call) && call.causeRank >= cut && graph.sharesName(call),
+    (call) =>
+      !own.has(call) &&
+      call.causeRank >= cut &&
+      (hasEffect(call) ? graph.sharesName(call) : graph.maps.isIndexed.get(call.key)),
   );
   const limit = lowest([endRankOf(target), ...doubtful.map(({ causeRank }) => causeRank)]);
   const wasMadeBefore = (call: GraphCall): boolean =>
@@ -109,7 +112,7 @@ export function planFrom(
       (scope) => undoneAt.has(scope) && must(undoneAt.get(scope)) <= call.causeRank,
     );
   const isKept = (call: GraphCall): boolean =>
-    hasEffect(call) &&
+    (hasEffect(call) || (call.type === "item" && call.lastRank < limit)) &&
     !own.has(call) &&
     wasMadeBefore(call) &&
     hasKeepableEvents(graph, call) &&
@@ -149,6 +152,45 @@ export function isUnreceivedFailure(call: GraphCall, states: CallStates): boolea
 
 export function hasEffect({ type }: GraphCall): boolean {
   return type === "step" || type === "atomic" || type === "child" || type === "task";
+}
+
+/**
+ * A scope stands for the failed calls in it, and a map for those that have failed its items. An item
+ * that has undone work since then needs `from`, and must not hold back the others.
+ */
+function namedBy(graph: CallGraph, states: CallStates, given: ReadonlySet<GraphCall>): GraphCall[] {
+  const implied = graph.targets.filter((call) => {
+    if (states.stateOf(call) !== "failed") return false;
+    const path = [call, ...graph.scopesOf(call)];
+    const end = path.findIndex((each) => given.has(each));
+    const outerItem = graph.maps.itemOf(path[end]?.key ?? "");
+    return (
+      end > 0 &&
+      path
+        .slice(0, end)
+        .every((each) => graph.maps.itemOf(each.key) === outerItem || hasFailedItem(graph, each))
+    );
+  });
+  const itemOf = ({ key }: GraphCall) => (graph.maps.items.has(key) ? key : graph.maps.itemOf(key));
+  const undoRanks = new Map(
+    graph.calls.filter(({ type }) => type === "undo").map((undo) => [itemOf(undo), undo.lastRank]),
+  );
+  const undone = new Set(
+    implied.filter((call) => call.lastRank < (undoRanks.get(itemOf(call)) ?? -1)).map(itemOf),
+  );
+  undone.delete(undefined);
+  const repeatable = implied.filter((call) => !undone.has(itemOf(call)));
+  const named = new Set([...given, ...(repeatable.length > 0 ? repeatable : implied)]);
+  return graph.targets.filter((call) => named.has(call));
+}
+
+/** Whether the item around a failed call has not got past that failure. */
+function hasFailedItem(graph: CallGraph, { key, latest, lastRank }: GraphCall): boolean {
+  const end = graph.byKey(graph.maps.itemOf(key))?.latest;
+  if (end?.event === "done") return false;
+  if (latest?.event === "begun" || lastRank === Infinity) return true;
+  if (end === undefined) return graph.marked.has(must(graph.order[lastRank]));
+  return lastRank > (graph.byKey(end.origin)?.causeRank ?? -1);
 }
 
 /**
@@ -204,6 +246,10 @@ function obstacleToOnly(
         !finished.has(call) &&
         call.type !== "sleep" &&
         (call.type !== "scope" || graph.timeoutOf(call) !== undefined),
+    ),
+    // The list may have changed, and an index would then stand for another item.
+    indexed: graph.calls.find(
+      (call) => call.causeRank >= cut && graph.maps.isIndexed.get(call.key),
     ),
     childInput: named.find(
       (call) =>

@@ -99,7 +99,7 @@ function byCause(states: RunCallStates, plan: RetryPlan): Rewind {
     skips,
     renews: keysOf(repeated.filter((call) => states.isRenewed(call, plan))),
     keeps,
-    named: keysOf(named),
+    named: keysOf(named).filter((key) => !graph.maps.items.has(key)),
     lostUndos: keysOf(repeated.filter((call) => states.owesUndo(call))),
     ...(mode === "only" && { isOnly: true as const }),
   } as const;

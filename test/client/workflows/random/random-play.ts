@@ -353,7 +353,7 @@ export class Play {
     const run = must(this.#bySession.get(session));
     const life = must(run.lives.find(({ ends }) => ends.at(-1)?.next !== "restart"));
     for (const record of records) {
-      const event = decodeEvent(Buffer.from(record).toString());
+      const event = decodeEvent(Buffer.from(record).toString(), life.events);
       if (event.event === "done" && event.type === "step")
         life.recorded.set(
           life.events.length,
