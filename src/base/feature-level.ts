@@ -118,6 +118,8 @@ export const featureLevels = {
   earlyExpiryCheck: 4,
   /** A request id stores the results of all pushes of a group, however many are duplicates. */
   pushEach: 4,
+  /** `prefix` in a list of runs. Depends on the versions of the nodes, not on the cluster's level. */
+  runSearch: 4,
   scheduleIntervals: 4,
   /** A schedule knows the work of its last firing, and can skip due times until that has ended. */
   scheduleOverlap: 4,

@@ -190,6 +190,10 @@ export const limits = {
   // Workflows
   /** Maximum length of a run id. An id without a `{tag}` is limited to `tagMaxBytes`. */
   runIdMaxBytes: 200,
+  /** The runs on a page of a list, unless the request has a count. */
+  runListDefaultCount: 100,
+  /** The runs that one request examines in a search by prefix, which takes a few milliseconds. */
+  runSearchMaxCount: 4_096,
   /** Maximum length of the name of a step, a child workflow or a signal. */
   callNameMaxBytes: 100,
   /** Maximum version number of a workflow. */

@@ -7,11 +7,12 @@ import { Action } from "../parts/action.tsx";
 import { durationField, jsonField, wordField } from "../parts/fields.ts";
 import { Card, Empty, Loaded, Missing, Tabs, Title } from "../parts/layout.tsx";
 import { Find } from "../parts/search.tsx";
-import { type Column, CountLink, Pager, Table, rowsPerPage } from "../parts/table.tsx";
-import { State, Time } from "../parts/value.tsx";
+import { type Column, CountLink, Table, rowsPerPage } from "../parts/table.tsx";
 import { usePolled } from "../polling.ts";
-import { capitalized, spanText, sum } from "../text.ts";
-import { type Answer, call } from "../verbs.ts";
+import { capitalized, sum } from "../text.ts";
+import { call } from "../verbs.ts";
+import { RunSearch } from "./run-search.tsx";
+import { type RunQuery, RunTable } from "./run-table.tsx";
 import { Run } from "./run.tsx";
 
 export function Workflows({ path: [workflow, id], query }: Address) {
@@ -73,10 +74,8 @@ function Runs({ workflow, query }: { workflow: string; query: Address["query"] }
   const counts = workflows.find((each) => each.workflow === workflow);
   const state = oneOf(runStates, query["state"]);
   const { after } = query;
-  const request = { workflow, state, after, newest: true, count: rowsPerPage + 1 };
-  const polled = usePolled((signal) => call("workflow.list", request, signal), [request]);
-  const to = (page: { after?: string | undefined }) =>
-    href(["workflows", workflow], { state, ...page });
+  const prefix = query["prefix"] || undefined;
+  const totals = prefix === undefined ? counts : undefined;
   return (
     <>
       <Title
@@ -93,69 +92,43 @@ function Runs({ workflow, query }: { workflow: string; query: Address["query"] }
             label="States"
             tabs={[undefined, ...runStates].map((each) => ({
               title: capitalized(each ?? "all"),
-              href: href(["workflows", workflow], { state: each }),
+              href: href(["workflows", workflow], { state: each, prefix }),
               isCurrent: each === state,
-              count: counts && (each ? counts[each] : sum(runStates.map((one) => counts[one]))),
+              count: totals && (each ? totals[each] : sum(runStates.map((one) => totals[one]))),
             }))}
           />
-          <Find label="Run id" hrefOf={(id) => href(["workflows", workflow, id])} />
-          <Loaded polled={polled}>
-            {({ runs }) => (
-              <>
-                {runs.length === 0 ? (
-                  <Empty>There are no {state} runs. Choose another state, or start a run.</Empty>
-                ) : (
-                  <Table
-                    label="Runs"
-                    rows={runs.slice(0, rowsPerPage)}
-                    keyOf={({ id }) => id}
-                    columns={runColumns}
-                  />
-                )}
-                <Pager
-                  links={{
-                    Newest: after !== undefined && to({}),
-                    Older:
-                      runs.length > rowsPerPage && to({ after: runs[rowsPerPage - 1]?.cursor }),
-                  }}
-                />
-              </>
-            )}
-          </Loaded>
+          <Find
+            label="Run id, or its beginning"
+            value={prefix}
+            hrefOf={(text) => href(["workflows", workflow], { state, prefix: text || undefined })}
+          />
+          {prefix === undefined ? (
+            <NewestRuns query={{ workflow, state, after }} />
+          ) : (
+            <RunSearch query={{ workflow, state, after, prefix }} />
+          )}
         </Card>
       )}
     </>
   );
 }
 
-const runColumns: readonly Column<Answer<"workflow.list">["runs"][number]>[] = [
-  {
-    title: "Run",
-    class: "fill",
-    cell: ({ workflow, id, error, runningSteps = [] }) => (
-      <>
-        <a href={href(["workflows", workflow, id])}>{id}</a>
-        {error && <span class="line bad">{error.message}</span>}
-        {runningSteps.length > 0 && (
-          <small class="line">Running: {runningSteps.map(({ name }) => name).join(", ")}</small>
-        )}
-      </>
-    ),
-  },
-  { title: "State", cell: ({ state }) => <State state={state} /> },
-  { title: "Started", class: "number", cell: ({ createdAtMs }) => <Time ms={createdAtMs} /> },
-  {
-    title: "Wakes",
-    class: "number minor",
-    cell: ({ dueAtMs }) => dueAtMs && <Time ms={dueAtMs} />,
-  },
-  {
-    title: "Took",
-    class: "number minor",
-    cell: ({ createdAtMs, endedAtMs }) =>
-      endedAtMs !== undefined && spanText(endedAtMs - createdAtMs),
-  },
-];
+function NewestRuns({ query }: { query: RunQuery }) {
+  const request = { ...query, newest: true, count: rowsPerPage + 1 };
+  const polled = usePolled((signal) => call("workflow.list", request, signal), [request]);
+  return (
+    <Loaded polled={polled}>
+      {({ runs }) => (
+        <>
+          {runs.length === 0 && (
+            <Empty>There are no {query.state} runs. Choose another state, or start a run.</Empty>
+          )}
+          <RunTable query={query} runs={runs} />
+        </>
+      )}
+    </Loaded>
+  );
+}
 
 function Start({ workflow }: { workflow: string }) {
   const fields = {

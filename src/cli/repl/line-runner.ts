@@ -8,6 +8,7 @@ import { helpAnswer } from "./help-text.ts";
 import type { Operator } from "./retry-review.ts";
 import { readTypedLine, type TypedRequest } from "./typed-line.ts";
 import { advisedLine, sendReviewed } from "./typed-retry.ts";
+import { sendRunList } from "./typed-run-list.ts";
 
 /** `unreachable` means that no known node responded; `nothing` is an empty line or a comment. */
 export type LineResult =
@@ -67,6 +68,7 @@ export class LineRunner {
   }
 
   #send(typed: TypedRequest, signal: AbortSignal): Promise<RespReply> {
+    if (typed.verb === "workflow.list") return sendRunList(this.#client, typed, signal);
     return typed.verb === "workflow.retry" && this.#operator && this.#client.supports("exactRetry")
       ? sendReviewed(this.#client, typed, this.#operator, signal)
       : this.#client.call(typed, signal);

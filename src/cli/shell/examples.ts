@@ -44,6 +44,7 @@ const others = [
   "queue pop emails --wait 10s --lease 5m",
   "queue move emails 41 --priority -5 --delay 0",
   "queue purge emails --state dead",
+  "workflow list order --prefix order-7 --newest",
   "workflow result order order-7 --wait 30s",
   "workflow retry order order-7",
   "workflow retry payroll may --only 'pay ann' --only 'pay bob'",

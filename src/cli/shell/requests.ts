@@ -81,7 +81,9 @@ export class VerbRequests {
 
   /** Follows the cursor of a search until the page is full. */
   async #page(changes: Values): Promise<RespReply> {
-    const count = Number(changes["count"] ?? this.#values["count"] ?? limits.peekDefaultCount);
+    const defaultCount =
+      this.#verb.name === "workflow.list" ? limits.runListDefaultCount : limits.peekDefaultCount;
+    const count = Number(changes["count"] ?? this.#values["count"] ?? defaultCount);
     const first = new Map(fieldsOf(await this.#call(changes)));
     const items = itemsOf(first);
     let next = first.get("next");

@@ -4,6 +4,8 @@ import { present } from "../../base/present.ts";
 import { randomUuid } from "../../base/random.ts";
 import { shown } from "../../base/shown-value.ts";
 import { guardMethods } from "../../base/surplus-arguments.ts";
+import { nextTurn } from "../../base/time/clock.ts";
+import { fullRunPage } from "../../protocol/run-page.ts";
 import type { ResponseOf } from "../../protocol/verbs/requests.ts";
 import { checkTag } from "../../protocol/text-formats.ts";
 import type {
@@ -110,7 +112,11 @@ export interface Signalled extends Started {
 export interface RunListOptions extends CallLimits {
   /** Only runs in this state. Default: all. */
   readonly state?: RunState;
-  /** The `cursor` of the last run of the previous page. */
+  /** Only runs whose id begins with this text. It is case-sensitive. */
+  readonly prefix?: string;
+  /** Lists the newest runs first, across all partitions. Default false. */
+  readonly newest?: boolean;
+  /** The `cursor` of the last run of the previous page, from a list in the same order. */
   readonly after?: string;
   /** The maximum number of runs, 1 to 1,000. Default 100. */
   readonly count?: number;
@@ -133,6 +139,7 @@ export interface SeenRun extends RunFields {
 }
 
 const retryNames = { force: true, only: true, from: true, dryRun: true, ...writeNames } as const;
+const runListNames = { state: true, prefix: true, newest: true, ...listNames } as const;
 const startNames = { ...newRunNames, ...writeNames, ...transactionNames };
 
 /** The runs of one workflow. Methods that name a missing run reject with NORUN. */
@@ -316,13 +323,18 @@ export class Workflows<Types extends WorkflowTypes = WorkflowTypes> {
   }
 
   /**
-   * Lists runs by partition, oldest first.
-   * @example const blocked = await orders.list({ state: "blocked" });
+   * Lists runs by partition and oldest first, or else the newest first. A page is short only if no
+   * further run matches. A search by `prefix` may examine every run, but does not block the node.
+   * @example const failed = await orders.list({ state: "failed", prefix: "order-", newest: true });
    */
   async list(options?: RunListOptions): Promise<readonly RunInfo[]> {
-    const { signal, ...page } = optionsOf(options, { state: true, ...listNames }, "list");
+    const { signal, ...page } = optionsOf(options, runListNames, "list");
     const request = { workflow: this.name, ...present(page) };
-    return (await this.#caller.call("workflow.list", request, { signal })).runs;
+    return fullRunPage(async (rest) => {
+      // An embedded node answers without returning to the event loop.
+      if (rest.after !== undefined) await nextTurn(this.#caller.clock);
+      return this.#caller.call("workflow.list", { ...request, ...rest }, { signal });
+    }, page.count);
   }
 
   /**

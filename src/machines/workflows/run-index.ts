@@ -79,12 +79,12 @@ export class RunIndex {
   /** The lowest number above `after` among the runs in these states; Infinity if none. */
   above(kind: number, states: readonly RunState[], after: number): number {
     const { byState } = this.of(kind);
-    return Math.min(...states.map((state) => byState[state].nextAbove(after)));
+    return states.reduce((low, state) => Math.min(low, byState[state].nextAbove(after)), Infinity);
   }
 
   /** The highest number below `before` among the runs in these states; 0 if none. */
   below(kind: number, states: readonly RunState[], before: number): number {
     const { byState } = this.of(kind);
-    return Math.max(...states.map((state) => byState[state].previousBelow(before)));
+    return states.reduce((high, state) => Math.max(high, byState[state].previousBelow(before)), 0);
   }
 }

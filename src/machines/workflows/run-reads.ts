@@ -3,7 +3,6 @@ import { must } from "../../base/assert.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import { present, without } from "../../base/present.ts";
-import { shown } from "../../base/shown-value.ts";
 import type { AnyRequest, RequestOf, ResponseOf, VerbOf } from "../../protocol/verbs/requests.ts";
 import { tagOfRun } from "../../protocol/workflow-names.ts";
 import {
@@ -19,7 +18,6 @@ import {
   runStates,
 } from "../../protocol/verbs/workflow-verbs.ts";
 import { errorOf } from "../outcome.ts";
-import { parseSessionId, sessionIdText } from "../sessions/session-id.ts";
 import { callsAwaitedByCancel } from "./cancel-waits.ts";
 import { RunCallStates } from "./retry/call-states.ts";
 import { dryRun } from "./retry/dry-run.ts";
@@ -28,6 +26,7 @@ import { overdueWarnings } from "./overdue-warning.ts";
 import { failedCallsOf } from "./retry/retry-check.ts";
 import { eventsOf } from "./run-calls.ts";
 import { type RunName, noRun } from "./run-errors.ts";
+import { type FoundRuns, cursorOf, findRuns } from "./run-list.ts";
 import { type RunRow, obstacleOf } from "./run-row.ts";
 import { stepsOf } from "./run-steps.ts";
 import { type RunTables, findRun, hasFeature, nameOf, sessionOf } from "./run-tables.ts";
@@ -43,12 +42,6 @@ export interface AwaitedRun {
 }
 
 const timedOut = { name: "TimeoutError", message: "the run took longer than its timeout" };
-
-/** Throws TrubaError BADVALUE unless the cursor comes from a list in the same order. */
-export function checkRunCursor({ newest, after }: RequestOf<"workflow.list">): void {
-  if (newest !== true) numberOfCursor(after);
-  else if (after !== undefined && !/^\d{16}-\d{16}-/.test(after)) throw badCursor(after);
-}
 
 /** Merges the `workflow.definitions` responses of all partitions. */
 export function mergeWorkflows(workflows: readonly WorkflowInfo[]): WorkflowInfo[] {
@@ -87,10 +80,7 @@ export class RunReads {
       case "workflow.dryrun":
         return dryRun(this.#tables, this.#run(asked.request), asked.request, nowMs);
       case "workflow.list":
-        return {
-          runs:
-            asked.request.newest === true ? this.#newest(asked.request) : this.#list(asked.request),
-        };
+        return { runs: this.list(asked.request, Infinity).runs };
       case "workflow.definitions":
         return { workflows: this.definitions() };
       default:
@@ -128,6 +118,12 @@ export class RunReads {
     const run = this.#tables.runs.outputOwner(found.number) ?? this.#run(request);
     found.number = run.number;
     return this.#tables.output.read(run, request);
+  }
+
+  /** Examines at most `maxCount` runs. */
+  list(request: RequestOf<"workflow.list">, maxCount: number): FoundRuns<RunInfo> {
+    const found = findRuns(this.#tables, request, maxCount);
+    return { ...found, runs: found.runs.map((run) => this.#info(run, request.newest)) };
   }
 
   definitions(): WorkflowInfo[] {
@@ -210,44 +206,7 @@ export class RunReads {
     };
   }
 
-  #list({ workflow, state, after, count = 100 }: RequestOf<"workflow.list">): RunInfo[] {
-    const { workflows, runs, index } = this.#tables;
-    const kind = workflows.kindOf(workflow);
-    const states = state === undefined ? runStates : [state];
-    const page: RunInfo[] = [];
-    if (kind === undefined) return page;
-    let number = index.above(kind, states, numberOfCursor(after));
-    for (; page.length < count && number < Infinity; number = index.above(kind, states, number))
-      page.push(this.#info(must(runs.get(number))));
-    return page;
-  }
-
-  #newest({ workflow, state, after, count = 100 }: RequestOf<"workflow.list">): RunInfo[] {
-    const { workflows, runs, index } = this.#tables;
-    const kind = workflows.kindOf(workflow);
-    const states = state === undefined ? runStates : [state];
-    if (kind === undefined) return [];
-    const below = (number: number) => runs.get(index.below(kind, states, number));
-    let run = below(Infinity);
-    if (run !== undefined && after !== undefined) {
-      // The cursor may come from any partition. Within this partition, cursors increase with run
-      // numbers, so a binary search over the numbers finds the position.
-      let [low, high] = [0, run.number + 1];
-      while (low < high) {
-        const middle = low + Math.ceil((high - low) / 2);
-        const found = below(middle);
-        if (found === undefined || timeCursor(found) < after) low = middle;
-        else high = middle - 1;
-      }
-      run = below(low);
-    }
-    const page: RunInfo[] = [];
-    for (; run !== undefined && page.length < count; run = below(run.number))
-      page.push({ ...this.#info(run), cursor: timeCursor(run) });
-    return page;
-  }
-
-  #info(run: RunRow): RunInfo {
+  #info(run: RunRow, isNewest = false): RunInfo {
     const { state, version, restarts, createdAtMs, cancelRequested } = run;
     const parent = this.#tables.runs.get(run.parent);
     const session = isFinished(run) ? undefined : sessionOf(this.#tables, run);
@@ -270,7 +229,7 @@ export class RunReads {
         error: error && without(error, "stack"),
         parent: parent && nameOf(this.#tables, parent),
       }),
-      cursor: sessionIdText(run.number, tagOfRun(run.id)),
+      cursor: cursorOf(run, isNewest),
       ...present({
         runningSteps,
         deadlineAtMs: run.deadlineAtMs || undefined,
@@ -312,25 +271,6 @@ function errorOfCancelled(
   ];
   if (parts.length === 0) return undefined;
   return { name: hasTimedOut ? timedOut.name : "Cancelled", message: parts.join(", and ") };
-}
-
-function numberOfCursor(after: string | undefined): number {
-  try {
-    return after === undefined ? 0 : parseSessionId(after).number;
-  } catch (cause) {
-    throw badCursor(after, cause);
-  }
-}
-
-/** Returns the cursor for `newest` lists. It sorts the runs of all partitions by start time. */
-function timeCursor({ createdAtMs, number, id }: RunRow): string {
-  const [time, place] = [createdAtMs, number].map((each) => String(each).padStart(16, "0"));
-  return `${time}-${place}-${tagOfRun(id)}`;
-}
-
-function badCursor(after: string | undefined, cause?: unknown): TrubaError {
-  const text = `after is ${shown(after)}; it must be a run's cursor from a previous list with the same sort order`;
-  return new TrubaError("BADVALUE", text, { cause });
 }
 
 function countsBy(count: (state: RunState) => number): Record<RunState, number> {

@@ -196,6 +196,16 @@ export class RunRows {
     return { number, kind: view.getUint32(body + 36, true), state, extension: { outputKey } };
   }
 
+  /** Whether the id of an existing run begins with these bytes. It does not decode the row. */
+  hasPrefix(number: number, prefix: Buffer): boolean {
+    const address = this.#runs.find(this.#keyOf(number), 0, keyBytes);
+    const buffer = this.#runs.slab.buffer(address);
+    const body = this.#runs.bodyStart(address);
+    for (let at = 0; at < prefix.length; at++)
+      if (buffer[body + idAt + at] !== prefix[at]) return false;
+    return body + idAt + prefix.length <= this.#idEnd(address, buffer.readUInt8(body + 77));
+  }
+
   named(kind: number, id: string): RunRow | undefined {
     const key = nameKey({ kind, id });
     const address = this.#names.find(key, 0, key.length);

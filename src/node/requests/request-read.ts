@@ -8,7 +8,8 @@ import { TrubaError, errorTable } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import { mergeSchedules } from "../../machines/schedules/schedule-read.ts";
 import { sessionSlot } from "../../machines/sessions/session-id.ts";
-import { mergeWorkflows, checkRunCursor } from "../../machines/workflows/run-reads.ts";
+import { checkRunCursor } from "../../machines/workflows/run-list.ts";
+import { mergeWorkflows } from "../../machines/workflows/run-reads.ts";
 import { slotIn } from "../../slots/request-slot.ts";
 import { partitionOfSlot, slotOfName } from "../../slots/slots.ts";
 import { checked, checkedRequest } from "../../protocol/verbs/request-check.ts";
@@ -24,7 +25,7 @@ import type { RunInfo } from "../../protocol/results/workflow-results.ts";
 import { type AnswerOf, type InputOf, runQuery } from "../routing/queries.ts";
 import { type QueryOptions, type PartitionRoute, availableOf } from "../routing/route.ts";
 
-type Name = "request" | "sessions" | "tasks.search" | "tasks.count";
+type Name = "request" | "sessions" | "tasks.search" | "tasks.count" | "runs.search";
 
 /** One query, and the partitions to run it on. */
 interface Step {
@@ -32,6 +33,8 @@ interface Step {
   readonly name: Name;
   readonly input: InputOf<Name>;
 }
+
+type RunPage = ResponseOf<"workflow.list"> & { readonly examinedCount?: number };
 
 type Plan<Result> = Generator<Step, Result, unknown[]>;
 
@@ -89,14 +92,13 @@ function* planOf(given: AnyRequest, routes: readonly PartitionRoute[]): Plan<obj
     const schedules = pages.flatMap((page) => page.schedules);
     return { schedules: mergeSchedules(asked.request, schedules) };
   }
-  if (asked.verb === "workflow.list") checkRunCursor(asked.request);
-  if (asked.verb === "workflow.list" && asked.request.newest === true) {
-    const pages = (yield step) as ResponseOf<"workflow.list">[];
-    const runs = pages.flatMap((page) => page.runs);
-    runs.sort((a, b) => (a.cursor < b.cursor ? 1 : -1));
-    return { runs: runs.slice(0, asked.request.count ?? 100) };
+  if (asked.verb === "workflow.list") {
+    checkRunCursor(asked.request);
+    return yield* (asked.request.newest === true ? listNewestRuns : listRuns)(
+      asked.request,
+      routes,
+    );
   }
-  if (asked.verb === "workflow.list") return yield* listRuns(asked.request, routes);
   if (asked.verb === "workflow.definitions") {
     const pages = (yield step) as ResponseOf<"workflow.definitions">[];
     return { workflows: mergeWorkflows(pages.flatMap((page) => page.workflows)) };
@@ -142,20 +144,54 @@ function* listSessions(
 
 /** Lists runs one partition at a time, like {@link listSessions}. */
 function* listRuns(
-  { after, count = 100, ...filter }: RequestOf<"workflow.list">,
+  { after, count = limits.runListDefaultCount, ...filter }: RequestOf<"workflow.list">,
   routes: readonly PartitionRoute[],
 ): Plan<ResponseOf<"workflow.list">> {
   const first = after === undefined ? 0 : routeOfSlot(routes, sessionSlot(after)).id;
   const runs: RunInfo[] = [];
+  let maxCount = limits.runSearchMaxCount;
   for (const route of routes.slice(first)) {
     if (runs.length >= count) break;
     const from = route.id === first && after !== undefined ? { after } : {};
     const request = { ...filter, ...from, count: count - runs.length };
-    const input = { verb: "workflow.list", request } as const;
-    const [page] = yield { routes: [route], name: "request", input };
-    runs.push(...(page as ResponseOf<"workflow.list">).runs);
+    const [page] = (yield stepOfRuns(request, [route], maxCount)) as [RunPage];
+    runs.push(...page.runs);
+    if (page.next !== undefined) return { runs, next: page.next };
+    maxCount -= page.examinedCount ?? 0;
   }
   return { runs };
+}
+
+function* listNewestRuns(
+  request: RequestOf<"workflow.list">,
+  routes: readonly PartitionRoute[],
+): Plan<ResponseOf<"workflow.list">> {
+  const { count = limits.runListDefaultCount } = request;
+  const pages = (yield stepOfRuns(
+    request,
+    routes,
+    Math.ceil(limits.runSearchMaxCount / routes.length),
+  )) as RunPage[];
+  // The list is complete only as far as every partition has searched.
+  const next = pages
+    .flatMap((page) => page.next ?? [])
+    .sort()
+    .at(-1);
+  const runs = pages.flatMap((page) => page.runs).filter(({ cursor }) => cursor >= (next ?? ""));
+  runs.sort((a, b) => (a.cursor < b.cursor ? 1 : -1));
+  return next === undefined || runs.length >= count
+    ? { runs: runs.slice(0, count) }
+    : { runs, next };
+}
+
+function stepOfRuns(
+  request: RequestOf<"workflow.list">,
+  routes: Step["routes"],
+  maxCount: number,
+): Step {
+  return request.prefix === undefined
+    ? { routes, name: "request", input: { verb: "workflow.list", request } }
+    : { routes, name: "runs.search", input: { request, maxCount } };
 }
 
 function routeOfSlot(routes: readonly PartitionRoute[], slot: number): PartitionRoute {

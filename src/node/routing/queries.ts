@@ -88,6 +88,15 @@ export const queries = {
   "tasks.count": ({ stack }: Partition, request: RequestOf<"queue.count">) =>
     stack.queues.read("queue.count", request),
 
+  /** Likewise for a search of runs, which examines at most `maxCount` of them. */
+  "runs.search"(
+    partition: Partition,
+    input: { request: RequestOf<"workflow.list">; maxCount: number },
+  ) {
+    mustSupport(partition, "workflow.list");
+    return partition.stack.workflows.reads.list(input.request, input.maxCount);
+  },
+
   /** Waits until a task has finished. A key follows a task that is replaced before it ends. */
   task(
     _: Partition,

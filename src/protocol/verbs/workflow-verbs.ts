@@ -468,8 +468,16 @@ export const workflowVerbs = defineVerbs(common, {
       newest: flag("list the newest runs first, across all partitions").option("NEWEST"),
       after: text("cursor of the last run on the previous page").option("AFTER"),
       count: page.count,
+      prefix: text("list only runs whose id begins with this text", {
+        format: (field, start) => start === "" || checkedLabel(field, start, limits.runIdMaxBytes),
+      }).featureOption("runSearch", "PREFIX"),
     },
-    response: { runs: list(object(info)) },
+    response: {
+      runs: list(object(info)),
+      next: text(
+        "present if a search with PREFIX has stopped before the page was full, even with no runs: the value for AFTER that continues it",
+      ).optional(),
+    },
   },
   "workflow.cancel": {
     kind: "write",

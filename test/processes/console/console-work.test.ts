@@ -157,7 +157,7 @@ suite(
       await db.queue("reviews").delete();
     });
 
-    test("lists runs newest first, finds one by id, and cancels and removes it", async () => {
+    test("lists runs newest first, finds them by the start of their id, and cancels and removes one", async () => {
       const { db, ui } = shared;
       const naps = db.workflows(workflow("nap"));
       await using _worker = naps.work(quiet, (ctx) => ctx.sleep("1d"));
@@ -171,8 +171,20 @@ suite(
       await ui.seesRows("Runs", ids.slice(2).toReversed());
       await ui.link("Older").click();
       await ui.seesRows("Runs", ["nap-1", "nap-0"]);
-      await ui.page.getByLabel("Run id").fill("nap-9");
-      await ui.button("Find").click();
+      const find = async (prefix: string) => {
+        await ui.page.getByLabel("Run id").fill(prefix);
+        await ui.button("Find").click();
+      };
+      await find("nap-2");
+      await ui.seesRows("Runs", [...ids.slice(20).toReversed(), "nap-2"]);
+      await ui.link("Failed").click();
+      await ui.sees("No failed run has an id that begins with nap-2.");
+      await ui.sees("With exactly this id:");
+      await ui.link("All").click();
+      await ui.link("nap-26").waitFor();
+      await find("nap-9");
+      await ui.seesRows("Runs", ["nap-9"]);
+      await ui.link("nap-9").click();
       await ui.sees("a sleep that ends in 24 h");
       await ui.button("Cancel").click();
       await ui.submit("Cancel 1 run");
