@@ -205,9 +205,8 @@ function cutBefore(
   // A step that a timeout has aborted is recorded after it, and could not run if that were kept.
   const latest = lowest([graph.order.length, ...timeoutRanks(graph, graph.scopesOf(target))]);
   const earliest = lowest([latest, ...[...own].map((call) => graph.firstRankOf(call))]);
-  const isSimple = target.cause !== undefined && target.type !== "scope" && !target.isDropped;
   const causes = new Set(graph.calls.map(({ causeRank }) => causeRank));
-  let cut = isSimple ? Math.min(latest, endRankOf(target)) : earliest;
+  let cut = target.cause === undefined ? earliest : Math.min(latest, firstOutcomeOf(graph, own));
   while (cut > earliest && !causes.has(cut - 1)) cut--;
   // A call must not be kept while its undo is skipped.
   let refused: GraphCall | undefined;
@@ -217,6 +216,21 @@ function cutBefore(
     else cut = call.lastRank;
   }
   return refused === undefined ? cut : { obstacle: "undone", call: refused };
+}
+
+/** The rank before which these calls have given nothing to the code, and have stopped nothing. */
+function firstOutcomeOf(graph: CallGraph, own: ReadonlySet<GraphCall>): number {
+  const calls = [...own];
+  const keys = new Set(calls.map(({ key }) => key));
+  const stop = graph.order.find((place) => {
+    const event = graph.events[place];
+    return event?.event === "stop" && keys.has(event.scope ?? "");
+  });
+  return lowest([
+    graph.rankOf(stop ?? -1),
+    ...timeoutRanks(graph, calls),
+    ...calls.map((call) => (call.isDropped ? graph.firstRankOf(call) : endRankOf(call))),
+  ]);
 }
 
 function obstacleToOnly(

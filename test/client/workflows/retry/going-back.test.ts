@@ -152,6 +152,27 @@ suite("going back to a step", () => {
     assert.deepEqual(w.ran, ["plain", "hotel", "undo hotel", "hotel", "plain", "hotel"]);
   });
 
+  for (const is of ["step", "task"])
+    test(`going back to a scope keeps a ${is} of a shared name that preceded its first outcome`, async () => {
+      await using w = await workshop();
+      await w.db.queue("q").create();
+      w.db.queue("q").work(({ value }) => void w.ran.push(String(value)));
+      await w.deploy(async (run) => {
+        const pay = (name: string, ms: number) =>
+          run.scope(name, async (ctx) => {
+            await ctx.step("check", () => w.pause(ms));
+            if (is === "task") await ctx.task("pay", "q", name);
+            else await ctx.step("pay", () => w.ran.push(name));
+          });
+        await Promise.all([pay("ann", 200), pay("bob", 100)]);
+        await run.waitFor("never");
+      });
+      await w.start();
+      await w.after("1s");
+      await w.runs.retry("r", { from: "ann" });
+      assert.deepEqual([(await w.after("1s")).state, w.ran], ["waiting", ["bob", "ann", "ann"]]);
+    });
+
   test("going back to a step that a timeout has aborted skips that timeout too", async () => {
     await using w = await workshop();
     const slow = (step: StepContext) => w.ran.push(0) > 1 || hanging(step);
