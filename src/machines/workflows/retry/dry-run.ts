@@ -1,6 +1,7 @@
 /** Lists what a retry would do to the calls of a run and of its children. */
 import { limits } from "../../../base/limits.ts";
 import type { RequestOf, ResponseOf } from "../../../protocol/verbs/requests.ts";
+import { isFinished } from "../../../protocol/verbs/workflow-verbs.ts";
 import { labelOfCall } from "../../../protocol/workflow-history.ts";
 import type { RetriedCall } from "../../../protocol/results/workflow-results.ts";
 import { reworded } from "../../error-wording.ts";
@@ -19,6 +20,8 @@ interface Visit {
   readonly states: RunCallStates;
   readonly plan: RetryPlan | undefined;
   readonly replaced: "repeat" | "repeatIfChanged" | undefined;
+  /** For a worker before version 0.7.0, the node replaces a failed child without cancelling it. */
+  readonly maySkipCancel?: boolean;
 }
 
 type Fate = Pick<RetriedCall, "effect" | "key" | "losesUndo">;
@@ -44,13 +47,15 @@ export function dryRun(
     : [];
   for (let visit; (visit = visits.shift());) {
     const of = nameOf(tables, visit.states.run);
+    const maySkipCancel =
+      visit.maySkipCancel ?? (visit.plan?.mode === "from" && !visit.states.needsRules3(visit.plan));
     for (const [call, fate] of fatesOf(visit)) {
       const state = visit.states.stateOf(call);
       if (calls.length === limits.dryRunCallsMaxCount) omitted++;
       else calls.push({ ...of, type: call.type, name: labelOfCall(call), state, ...fate });
       const child = fate.effect === "keepOrSetAside" ? undefined : visit.states.childOf(call);
       const inner = child && RunCallStates.of(tables, child);
-      if (inner !== undefined) visits.push(visitOfChild(inner, fate));
+      if (inner !== undefined) visits.push(visitOfChild(inner, fate, maySkipCancel));
     }
   }
   const isLate = run.deadlineAtMs !== 0 && run.deadlineAtMs <= nowMs && !run.cancelRequested;
@@ -58,17 +63,18 @@ export function dryRun(
   return { calls, omitted, ...(isLate && { warning }) };
 }
 
-function visitOfChild(states: RunCallStates, { effect, key }: Fate): Visit {
+function visitOfChild(states: RunCallStates, { effect, key }: Fate, maySkipCancel: boolean): Visit {
   const { run, graph } = states;
   const resumes = effect === "resume" && run.state === "failed" && !run.isFinal;
   return {
     states,
     plan: resumes ? planPlain(graph, states) : undefined,
     replaced: key === "new" ? "repeat" : key === "same" ? undefined : "repeatIfChanged",
+    maySkipCancel: maySkipCancel && !isFinished(run),
   };
 }
 
-function fatesOf({ states, plan, replaced }: Visit): Map<GraphCall, Fate> {
+function fatesOf({ states, plan, replaced, maySkipCancel }: Visit): Map<GraphCall, Fate> {
   const fates = new Map<GraphCall, Fate>();
   const key = replaced === "repeat" ? "new" : "newIfChanged";
   if (replaced !== undefined)
@@ -76,7 +82,7 @@ function fatesOf({ states, plan, replaced }: Visit): Map<GraphCall, Fate> {
       ...states.graph.calls.filter(hasEffect),
       ...states.graph.unreached.values(),
     ])
-      fates.set(call, { effect: replaced, key });
+      fates.set(call, { effect: replaced, key, ...(maySkipCancel && lossOf(states, call)) });
   if (plan === undefined) return fates;
   const finished = plan.repeated.filter((call) => states.stateOf(call) === "done");
   const firstChange = lowest(finished.map(({ lastRank }) => lastRank));

@@ -77,3 +77,28 @@ suite("a retry of calls between two attempts", () => {
     assert.deepEqual(calls.map(({ name }) => name).sort(), ["pay", "ship"]);
   });
 });
+
+for (const isOld of [true, false])
+  test(`a dry run ${isOld ? "warns of" : "lists no"} lost undos in the child of ${isOld ? "an old" : "a new"} worker`, async () => {
+    await using opened = await sampleWorld();
+    const { world, db } = opened;
+    const runs = db.workflows("w");
+    await world.call("workflow.define", { workflow: "w" });
+    db.workflows("c").work({ onError() {} }, async (ctx) => {
+      await ctx.step("hotel", () => {}, { undo() {} });
+      throw new Error("no flight");
+    });
+    await runs.start(0, { id: "r" });
+    await world.clock.advance(0);
+    const { sessions } = await world.call("session.take", { kinds: ["workflow w"] });
+    const { session, epoch } = must(sessions[0]);
+    const child = { workflow: "c", id: "{r}c" };
+    await world.call("workflow.start", { ...child, parent: session });
+    const call = { type: "child", name: "trip", occurrence: 1, ...(!isOld && { cause: -1 }) };
+    const begun = { ...call, event: "begun", child, atMs: 1, rules: 2 };
+    const records = [Buffer.from(JSON.stringify(begun))];
+    await world.clock.advance(0);
+    await world.call("workflow.turn", { session, epoch, seen: 1, records, next: "waiting" });
+    const { calls } = await runs.retry("r", { from: "trip", dryRun: true });
+    assert.equal(must(calls.find(({ name }) => name === "hotel")).losesUndo === true, isOld);
+  });
