@@ -140,6 +140,8 @@ export const featureLevels = {
   resultBatches: 4,
   /** Rules 3 of histories, and the delivery of such runs only to workers that know them. */
   runRules3: 4,
+  /** A run with rules 3 has a larger reserve, and a restart carries up to `maxBytes`. */
+  largeHistories: 4,
   /** A retry keeps the calls that it need not repeat: `only`, dry runs, and unreceived failures. */
   exactRetry: 4,
   /** `ctx.map`: its compact records, and the note with the attempts that have no record. */

@@ -202,6 +202,8 @@ export const limits = {
   runValueMaxBytes: 1_000_000,
   /** Maximum items in one `ctx.map`. */
   mapItemsMaxCount: 20_000,
+  /** Each item of a map adds this much to the `maxBytes` of its run, up to `historyMaxBytes`. */
+  itemAllowanceBytes: 640,
   /** Default number of items that a map has in progress. */
   mapConcurrencyDefault: 20,
   /** Highest number of items that a map can have in progress. */
@@ -212,7 +214,7 @@ export const limits = {
   itemNameMaxBytes: 84,
   /** Maximum calls that the dry run of a retry lists. */
   dryRunCallsMaxCount: 10_000,
-  /** Maximum records in a run's history. */
+  /** Maximum calls and attempts in a run's history. It rises in proportion to a higher `maxBytes`. */
   historyRecordsMaxCount: 4_096,
   /** Default limit on the size of a run's history. */
   historyDefaultBytes: 4_194_304,
@@ -264,6 +266,26 @@ export const limits = {
   historyReserveBytes: 2_097_152,
   /** Extra history records reserved for a run's failure, cancellation and undo steps. */
   historyReserveCount: 8_192,
+  /** From feature level 4 on: the size of a history with its reserve, whatever its `maxBytes`. */
+  historyCapacityBytes: 16_777_216,
+  /** The same in records. */
+  historyCapacityCount: 262_144,
+  /** The part of the reserve that is kept for failures, retries, a cancel and failed undos. */
+  historyNotesBytes: 262_144,
+  /** The same in records. */
+  historyNotesCount: 256,
+  /** A call reserves this much for its end, and again for its undo, beside the names in them. */
+  callAllowanceBytes: 200,
+  /** Length to which the texts of an error are cut if a history is short of space. */
+  historyShortErrorBytes: 80,
+  /** The allowance of a call within a map, whose records are short. */
+  mapCallAllowanceBytes: 48,
+  /** A map begins only if the history can hold this many records for each item. */
+  itemAllowanceCount: 6,
+  /** The size of the errors that the maps of a run record in full, between two retries. */
+  mapErrorsBytes: 524_288,
+  /** Maximum records, used signals or handled children in one turn of a run. */
+  runTurnItemsMaxCount: 4_096,
   /** Maximum size of a turn that a run which has begun may write on any full node. */
   smallTurnMaxBytes: 1_024,
   /** The length of a history up to which that holds. */

@@ -73,6 +73,7 @@ function ofOperation(stack: MachineStack, operation: OperationReader): BegunWork
     case operationCodes.workflowReceipt:
     case operationCodes.workflowEmit:
     case operationCodes.workflowFail:
+    case operationCodes.workflowCarry:
       return "advances";
     case operationCodes.queueResult:
       return ofResult(stack, operation);

@@ -5,6 +5,7 @@
  */
 import { limits } from "../base/limits.ts";
 import { durationText } from "../base/time/duration.ts";
+import { recordsLimit } from "../protocol/history-limits.ts";
 import { priorityAdvice } from "../protocol/priority-advice.ts";
 import { earlyExpiryText } from "../protocol/push-rules.ts";
 import { remedyPhrases } from "../protocol/retry-preview.ts";
@@ -196,6 +197,12 @@ const refusals = {
     code: "TOOMANY",
     text: (workflow: string, id: string, count: number, bytes: number) =>
       `${runText({ workflow, id })} would have ${count} unused signals of ${bytes} bytes; the limits are ${limits.runSignalsMaxCount} and ${limits.runSignalsMaxBytes}; go back to a later step`,
+  },
+  /** `maxBytes` is 0 if a higher one would not help. */
+  rewindBeyondLimit: {
+    code: "SESSIONTOOLONG",
+    text: (workflow: string, id: string, count: number, bytes: number, maxBytes: number) =>
+      `${runText({ workflow, id })} cannot go back: its history would have ${count} records of ${bytes} bytes; ${maxBytes === 0 ? "no maxBytes allows that, so cancel the run" : `the limits are ${recordsLimit(maxBytes)} and ${maxBytes}; deploy a higher maxBytes first`}`,
   },
   rewindFull: {
     code: "SESSIONTOOLONG",

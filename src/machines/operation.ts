@@ -129,6 +129,7 @@ export const operationCodes = {
   queueReviveFoundCounted: define(172, { effect: "drains", level: 4 }),
   queueAlterPriorities: define(176, { effect: "configures", level: 4 }),
   queueResults: define(178, "queue.ackmany"),
+  workflowCarry: define(184, "workflow.carry"),
 } as const;
 
 /** The codes of one machine. Their names begin with its noun. */

@@ -70,6 +70,16 @@ export const runScenes: Readonly<Record<string, Scene>> = {
     log.call("workflow.turn", { ...take(log, "r", takenKind(workflow, 1, true)), next: "restart" });
     take(log, "r");
   },
+  "a restart in parts"(log) {
+    log.needLevel(4);
+    const held = begin(log, "r");
+    const { session, epoch } = held;
+    log.refuse("BADVALUE", "workflow.carry", { session, epoch, index: 1, data: large });
+    for (const [index, part] of ['{"format":1,', '"input":7}'].entries())
+      log.call("workflow.carry", { session, epoch, index, data: Buffer.from(part) });
+    log.call("workflow.turn", { ...held, next: "restart" });
+    take(log, "r", takenKind(workflow, 1, true));
+  },
   "runs near a limit"(log) {
     log.needLevel(4);
     const thrown = { name: "Error", message: "order 12345", stack: "Error\n    at pay (a.js:1:1)" };

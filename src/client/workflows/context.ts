@@ -164,7 +164,7 @@ export interface WorkflowContext<Types extends WorkflowTypes = WorkflowTypes> {
   readonly id: string;
   /** The version of the workflow that the run was started with. */
   readonly version: number;
-  /** Whether half of the history's records or bytes are used. A loop should then restart. */
+  /** Whether half of the history's space beside its input is used. A loop should then restart. */
   readonly isLong: boolean;
   /**
    * The time at which the code began or last received an outcome, in ms since 1970. Each replay
@@ -336,7 +336,8 @@ export interface WorkflowContext<Types extends WorkflowTypes = WorkflowTypes> {
   rollback(): Promise<void>;
   /**
    * Restarts the run with this input, an empty history and the current version. It keeps its id and
-   * unused signals. Use it in long loops. It never resolves, so return it.
+   * unused signals. Use it in long loops. It never resolves, so return it. The input may be as large
+   * as the workflow's `maxBytes`.
    * @example return ctx.restart({ sku: "plum" });
    */
   restart(...input: ValueArguments<Types["input"]["in"]>): Promise<never>;

@@ -82,7 +82,10 @@ export interface WorkflowOptions<
    * first. Default 4 MiB.
    */
   readonly keepBytes?: number;
-  /** The maximum history size in bytes, up to 14 MiB; a longer run fails. Default 4 MiB. */
+  /**
+   * The history size in bytes, up to 14 MiB, beyond which a run fails before its next call. A higher
+   * value also allows more than 4,096 calls. Default 4 MiB.
+   */
   readonly maxBytes?: number;
   /** How long a worker may go without a heartbeat before it loses its runs. Default 30 s. */
   readonly silence?: Duration;

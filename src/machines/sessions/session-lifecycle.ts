@@ -1,12 +1,14 @@
 /** The state transitions of a session. `sessions.ts` decodes operations and checks the epoch. */
 import { supports } from "../../base/feature-level.ts";
 import { limits } from "../../base/limits.ts";
+import { historyCapacity } from "../../protocol/history-limits.ts";
 import type { DeliveredSession, RequestOf } from "../../protocol/verbs/requests.ts";
 import type { Value } from "../../values/reference.ts";
 import type { Moment } from "../machine.ts";
 import type { ErrorOutcome, SessionOutcome, SessionStatus } from "../outcome.ts";
 import { type Owner, detached } from "../owner.ts";
 import { eventSummary } from "./event-summary.ts";
+import { laneName } from "./lanes.ts";
 import { dueAfter, kindDelayMs, useKindDelay, notHandled } from "./repeat-time.ts";
 import { sessionIdText } from "./session-id.ts";
 import { type SessionLoss, countLoss, isSuspect } from "./session-losses.ts";
@@ -319,11 +321,14 @@ export class SessionLifecycle {
     const kind = this.#tables.kinds.of(session.kind);
     const waiting = this.#tables.notes.waiting(session.number);
     const bytes = added.reduce((sum, { length }) => sum + length, kept.bytes + waiting.bytes);
-    if (bytes > kind.maxBytes) return tooLong(`session ${idOf(session)}`, bytes, kind);
+    const { count: maxCount, bytes: maxBytes } = this.#tables.kinds.isWorkflow(kind.number)
+      ? historyCapacity(
+          kind.maxBytes - limits.historyReserveBytes,
+          laneName(session.lane).needsRules3,
+        )
+      : { count: limits.sessionRecordsMaxCount, bytes: kind.maxBytes };
+    if (bytes > maxBytes) return tooLong(`session ${idOf(session)}`, bytes, { ...kind, maxBytes });
     const recordsCount = kept.recordsCount + waiting.recordsCount;
-    const maxCount = this.#tables.kinds.isWorkflow(kind.number)
-      ? limits.historyRecordsMaxCount + limits.historyReserveCount
-      : limits.sessionRecordsMaxCount;
     if (recordsCount + added.length <= maxCount) return undefined;
     return tooManyRecords({ ...session, recordsCount }, maxCount);
   }

@@ -68,6 +68,11 @@ export class RunEnds {
       if (child?.parent === parent.number && child.state === "failed" && !child.cancelRequested)
         this.#tables.runs.put({ ...child, isHandled: expiresAtMs === 0, expiresAtMs });
     }
+    if (expiresAtMs === 0 || !hasFeature(this.#tables, "largeHistories")) return;
+    // A long list begins in earlier turns.
+    const { index, runs } = this.#tables;
+    for (const child of index.handledBy(parent.number))
+      runs.put({ ...must(runs.get(child)), isHandled: false, expiresAtMs });
   }
 
   /** Removes a run, and returns the number of rows changed. */
@@ -82,6 +87,7 @@ export class RunEnds {
     notes.clearSignals(run);
     notes.setOutcome(run, undefined);
     if (run.extension.followsCancel) notes.setFormerError(run, undefined);
+    this.#tables.carried.drop(run.number);
     runs.remove(run);
     this.#releaseOthers(run, moment);
     // A run that would never have expired may have failed because of these children. They stay.

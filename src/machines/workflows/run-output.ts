@@ -6,6 +6,7 @@
  * their events were dropped, since a reader may still show those.
  */
 import { must } from "../../base/assert.ts";
+import { supports } from "../../base/feature-level.ts";
 import { limits } from "../../base/limits.ts";
 import type { RequestOf, ResponseOf } from "../../protocol/verbs/requests.ts";
 import { callOfKey, labelOfCall } from "../../protocol/workflow-history.ts";
@@ -30,8 +31,10 @@ export class RunOutput {
   readonly #commits: OutputRows;
   readonly #bases: OutputBases;
   readonly #workflows: WorkflowRows;
+  readonly #level: () => number;
 
-  constructor(state: State, workflows: WorkflowRows) {
+  constructor(state: State, workflows: WorkflowRows, level: () => number) {
+    this.#level = level;
     this.#events = new OutputRows(state, eventsTableId);
     this.#commits = new OutputRows(state, commitsTableId);
     this.#bases = new OutputBases(state);
@@ -155,13 +158,19 @@ export class RunOutput {
   #addOne(head: Head, { type, call, attempt, data }: SentEvent): void {
     const { open } = head;
     let at = open.findIndex((each) => each.call === call);
-    if (at < 0 && (type !== "value" || open.length === limits.historyRecordsMaxCount)) return;
+    if (at < 0 && (type !== "value" || open.length === this.#callsMaxCount)) return;
     if (at < 0) at = open.push({ call, attempt, first: head.last + 1 }) - 1;
     const event = { type, of: must(open[at]), data };
     this.#events.append(head, event);
     if (type !== "value") open.splice(at, 1);
-    if (type === "commit" && head.commits < limits.historyRecordsMaxCount)
+    if (type === "commit" && head.commits < this.#callsMaxCount)
       this.#commits.put(head.key, ++head.commits, event);
+  }
+
+  get #callsMaxCount(): number {
+    return supports(this.#level(), "largeHistories")
+      ? limits.historyCapacityCount
+      : limits.historyRecordsMaxCount;
   }
 
   #forgetCommits(head: Head): void {

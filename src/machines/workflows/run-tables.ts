@@ -3,6 +3,7 @@ import { must } from "../../base/assert.ts";
 import { type Feature, supports } from "../../base/feature-level.ts";
 import type { SessionTables } from "../sessions/session-read.ts";
 import type { SessionRow } from "../sessions/session-row.ts";
+import type { CarriedParts } from "./carried-parts.ts";
 import type { RunName } from "./run-errors.ts";
 import type { RunEvents } from "./run-events.ts";
 import type { RunGroups } from "./run-groups.ts";
@@ -20,6 +21,7 @@ export interface RunTables {
   readonly index: RunIndex;
   readonly groups: RunGroups;
   readonly output: RunOutput;
+  readonly carried: CarriedParts;
   readonly events: RunEvents;
 }
 

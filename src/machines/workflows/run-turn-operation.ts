@@ -110,7 +110,7 @@ function checkedAttempts(counts: Json | undefined): string | undefined {
 
 function checkedIndexes(used: Json): number[] {
   if (!Array.isArray(used)) throw new TrubaError("BADVALUE", "used must be an array of indexes");
-  checkedCount("the length of used", used.length, 0, limits.historyRecordsMaxCount);
+  checkedCount("the length of used", used.length, 0, limits.runTurnItemsMaxCount);
   return used.map((index) => checkedCount("an index in used", index, 0, Number.MAX_SAFE_INTEGER));
 }
 

@@ -71,12 +71,16 @@ export class RunTurns {
       (next === "waiting" && before.sent > seen) ||
       (awaitsEnds && before.sent > seen) ||
       (next === "blocked" && missesCancel && hasFeature(this.#tables, "promptCancel"));
-    const marked = withRulesAfter(before, turn);
+    const isCarried = given.next === "restart" && given.data === undefined;
+    const carried = isCarried ? this.#tables.carried.joined(before.number) : undefined;
+    // An older worker would find such a history long at once, and could not restart it.
+    const marked = carried ? extended(before, { needsRules3: true }) : withRulesAfter(before, turn);
     const lane = this.#laneAfter(marked, turn);
     const makesWay = next === "restart" || passesFailureOn(turn);
     const isFavoured = session.isFavoured && !makesWay;
-    const written = this.#write({ ...session, lane, isFavoured }, turn, { wakes, moment });
+    const written = this.#write({ ...session, lane, isFavoured }, turn, { wakes, moment, carried });
     if (written.kind === "error") return written;
+    if (next !== "hold") this.#tables.carried.drop(before.number);
     if (makesWay) this.#tables.sessions.pacing.ended(session);
     let run = this.#usedBy(before, turn).reduce(
       (each, index) => notes.removeSignal(each, index),
@@ -207,11 +211,15 @@ export class RunTurns {
     return laneNumber({
       version: version || run.version,
       isResumed: run.signalsCount > used.length,
-      needsRules3: false,
+      needsRules3: run.extension.needsRules3,
     });
   }
 
-  #write(session: SessionRow, turn: RunTurn, how: { wakes: boolean; moment: Moment }): Outcome {
+  #write(
+    session: SessionRow,
+    turn: RunTurn,
+    how: { wakes: boolean; moment: Moment; carried: Buffer | undefined },
+  ): Outcome {
     const { notes } = this.#tables.sessions;
     const { wakes, moment } = how;
     const { next } = turn;
@@ -220,7 +228,8 @@ export class RunTurns {
     const written = this.#sessionLife.turn(
       session,
       {
-        records: next === "restart" ? [Buffer.from(firstRecord(turn.data))] : turn.records,
+        records:
+          next === "restart" ? [how.carried ?? Buffer.from(firstRecord(turn.data))] : turn.records,
         replaces: next === "restart",
         next: sessionEnds[next],
         afterMs: wakes || next === "release" ? 0 : delayMs,

@@ -1,5 +1,6 @@
 /** Makes runs due for a worker. Each method stores the run, and returns its new row. */
 import { assert, must } from "../../base/assert.ts";
+import { limits } from "../../base/limits.ts";
 import type { RunState } from "../../protocol/results/workflow-results.ts";
 import { isFinished } from "../../protocol/verbs/workflow-verbs.ts";
 import type { Moment } from "../machine.ts";
@@ -29,9 +30,11 @@ export class RunWakes {
    */
   sendEnd(run: RunRow | undefined, restarts: number, end: NewSignal, moment: Moment): void {
     if (run === undefined || isFinished(run) || run.restarts !== restarts) return;
-    // The run must record each result, so results beyond its history limit would be useless.
-    const fits =
-      run.endsBytes + dataBytes(end) <= this.#tables.workflows.settings(run.kind).maxBytes;
+    // The run must record each result, so results that its history cannot hold would be useless.
+    const bytes = dataBytes(end);
+    const fits = hasFeature(this.#tables, "largeHistories")
+      ? bytes <= limits.callAllowanceBytes || run.endsBytes + bytes <= limits.historyCapacityBytes
+      : run.endsBytes + bytes <= this.#tables.workflows.settings(run.kind).maxBytes;
     this.send(run, fits ? end : { type: "oversized", name: end.name, atMs: end.atMs }, moment);
   }
 

@@ -16,6 +16,7 @@ import type { Outcome } from "../outcome.ts";
 import { pushOperation } from "../queues/push-operation.ts";
 import { type ReplyAddress, replyAddressOf } from "../reply-address.ts";
 import { parseSessionId } from "../sessions/session-id.ts";
+import { carryOperation } from "./carried-parts.ts";
 import { namingRetryOf, namingRetryOperation } from "./retry/retry-operation.ts";
 import { slotOfRun } from "./run-row.ts";
 import { checkedJson, failOperation, turnOperation } from "./run-turn-operation.ts";
@@ -73,6 +74,8 @@ export function workflowOperation(
       const level = levelOfFeatures(isForced && "retryCheck");
       return { code: namedCodes[asked.verb], slot: slotOfRun(name.id), level, encode };
     }
+    case "workflow.carry":
+      return carryOperation(asked.request);
     case "workflow.fail":
       return failOperation(asked.request);
     case "workflow.delete": {
@@ -116,7 +119,7 @@ export function workflowResponse(verb: WorkflowVerb, outcome: Outcome): Response
     const hasChanged = outcome.count > 0;
     if (verb === "workflow.remove") return { removed: hasChanged };
     if (verb === "workflow.delete") return { deleted: hasChanged };
-    if (verb === "workflow.emit") return { count: outcome.count };
+    if (verb === "workflow.emit" || verb === "workflow.carry") return { count: outcome.count };
     if (verb === "workflow.checktask") return { pending: hasChanged };
     return verb === "workflow.fail" ? { failed: hasChanged } : { created: hasChanged };
   }

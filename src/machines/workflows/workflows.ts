@@ -9,7 +9,7 @@ import type { DeliveredRun } from "../../protocol/verbs/workflow-verbs.ts";
 import type { State } from "../../state/state.ts";
 import type { Moment, TimedMachine } from "../machine.ts";
 import { type OperationReader, operationCodes, type CodeOf, codesOf } from "../operation.ts";
-import { type Outcome, done } from "../outcome.ts";
+import { type ErrorOutcome, type Outcome, done } from "../outcome.ts";
 import { readReplyAddress } from "../reply-address.ts";
 import type { TableSlots } from "../row-slots.ts";
 import type { RunLayer } from "../sessions/session-read.ts";
@@ -17,6 +17,7 @@ import { fenced, noSession } from "../sessions/session-errors.ts";
 import type { SessionId } from "../sessions/session-id.ts";
 import type { SessionRow } from "../sessions/session-row.ts";
 import type { SessionMachine } from "../sessions/sessions.ts";
+import { CarriedParts, readCarriedPart } from "./carried-parts.ts";
 import { readOutput } from "./output-operation.ts";
 import { Receipts } from "./receipts.ts";
 import { readRetryOnly } from "./retry/retry-operation.ts";
@@ -64,9 +65,19 @@ export class WorkflowMachine implements TimedMachine, RunLayer {
     });
     const workflows = new WorkflowRows(state, sessions);
     const notes = new RunNotes(state, sessions.errors);
-    const output = new RunOutput(state, workflows);
+    const output = new RunOutput(state, workflows, () => sessions.context.level());
     this.events = new RunEvents(state.undo);
-    this.#tables = { sessions, workflows, runs, notes, index, groups, output, events: this.events };
+    this.#tables = {
+      sessions,
+      workflows,
+      runs,
+      notes,
+      index,
+      groups,
+      output,
+      carried: new CarriedParts(state),
+      events: this.events,
+    };
     this.#life = new RunLifecycle(this.#tables, life);
     this.reads = new RunReads(this.#tables, this.#life.turns);
     this.receipts = new Receipts(state);
@@ -109,6 +120,11 @@ export class WorkflowMachine implements TimedMachine, RunLayer {
     switch (code) {
       case operationCodes.workflowTurn:
         return this.#turn(operation, moment);
+      case operationCodes.workflowCarry: {
+        const part = readCarriedPart(operation);
+        const session = this.#heldSession(part);
+        return "code" in session ? session : this.#tables.carried.add(part);
+      }
       case operationCodes.workflowEmit:
         return this.#emit(operation);
       case operationCodes.workflowStart:
@@ -163,7 +179,15 @@ export class WorkflowMachine implements TimedMachine, RunLayer {
   rowSlots(): TableSlots[] {
     const { workflows, runs, notes, output } = this.#tables;
     const ofNotes = notes.slots((number) => runs.slotOf(number));
-    return [workflows.slots(), ...runs.slots(), ofNotes, ...output.slots(), this.receipts.slots()];
+    const ofParts = this.#tables.carried.slots((number) => runs.slotOf(number));
+    return [
+      workflows.slots(),
+      ...runs.slots(),
+      ofNotes,
+      ofParts,
+      ...output.slots(),
+      this.receipts.slots(),
+    ];
   }
 
   get outcomesBytes(): number {
@@ -207,6 +231,7 @@ export class WorkflowMachine implements TimedMachine, RunLayer {
     // After an outage or a retry, a take may come before the deadline is handled.
     const run = this.#life.cancels.maybeTimeOut(number, moment, false);
     this.#tables.output.discardOpen(run);
+    this.#tables.carried.drop(number);
     // A blocked run remains blocked until its replay has succeeded.
     const state = run.state === "waiting" ? "running" : run.state;
     if (state !== run.state) this.#tables.runs.put({ ...run, state });
@@ -241,11 +266,16 @@ export class WorkflowMachine implements TimedMachine, RunLayer {
 
   #turn(operation: OperationReader, moment: Moment): Outcome {
     const held = readRunTurn(operation);
+    const session = this.#heldSession(held);
+    return "code" in session ? session : this.#life.turns.turn(session, held.turn, moment);
+  }
+
+  #heldSession(held: SessionId & { readonly epoch: number }): SessionRow | ErrorOutcome {
     const session = this.#sessionOf(held);
     if (session === undefined) return noSession(held.number, held.tag.toString());
     if (session.state !== "active" || session.epoch !== held.epoch)
       return fenced(session, held.epoch);
-    return this.#life.turns.turn(session, held.turn, moment);
+    return session;
   }
 
   /** A former worker's epoch no longer matches, so it adds nothing. */

@@ -154,7 +154,7 @@ const awaitedCall = {
   name: text("name of the call, as in steps"),
 };
 
-export const handledChildren = list(object(named)).with({ max: limits.historyRecordsMaxCount });
+export const handledChildren = list(object(named)).with({ max: limits.runTurnItemsMaxCount });
 
 const info = {
   ...named,
@@ -582,7 +582,7 @@ export const workflowVerbs = defineVerbs(common, {
         "number of signals that the worker has seen; it cannot end the run if it has missed a cancel",
       ),
       records: records
-        .with({ type: "payloads", max: limits.historyRecordsMaxCount })
+        .with({ type: "payloads", max: limits.runTurnItemsMaxCount })
         .option("RECORDS", "number of records to append, followed by the records"),
       used: json("indexes of the signals that these records consume, as JSON").option("USED"),
       next: choice(runTurnEnds, "hold (default), release, restart, or the run's new state").option(
@@ -612,6 +612,22 @@ export const workflowVerbs = defineVerbs(common, {
       signals: pendingSignals.signals.with({ help: "new signals" }).optional(),
     },
     errors: ["NOSESSION", "FENCED", "SIGNALLED", "SESSIONTOOLONG"],
+  },
+  "workflow.carry": {
+    kind: "write",
+    since: "0.7.0",
+    traits: { partition: "session", effect: "advances", waits: false, traced: false, level: 4 },
+    help: "For workers: send a part of the first record of a run's next history. A turn that restarts the run without DATA joins the parts.",
+    request: {
+      session,
+      epoch: count("epoch of the worker that holds the run"),
+      index: count("number of parts before this one", {
+        max: limits.historyMaxBytes / limits.valueMaxBytes - 1,
+      }),
+      data: bytes("the part"),
+    },
+    response: { count: count("number of parts up to this one") },
+    errors: ["NOSESSION", "FENCED"],
   },
   "workflow.emit": {
     kind: "admin",

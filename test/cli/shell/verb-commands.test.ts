@@ -38,6 +38,7 @@ describe("shell commands for verbs", () => {
         "queue.report",
         "session.reclaim",
         "workflow.turn",
+        "workflow.carry",
         "workflow.emit",
         "workflow.fail",
         "workflow.pushtask",

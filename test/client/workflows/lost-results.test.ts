@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import * as z from "zod";
+import { withLimits } from "../../../simulator/cluster/small-limits.ts";
 import { queue, workflow, type WorkflowContext } from "../../../src/index.ts";
 import { failing, workshop } from "./workshop.ts";
 
@@ -10,7 +11,7 @@ type Ask = (ctx: WorkflowContext, w: Workshop) => Promise<unknown>;
 
 const small = workflow("w", { maxBytes: 10_000 });
 const jobs = queue("jobs", { result: z.string() });
-/** The first exceeds the limit by itself, and the second together with the history. */
+/** The first exceeds the capacity by itself, and the second together with the history. */
 const [huge, large] = ["x".repeat(20_000), "x".repeat(9_900)];
 const undo = () => assert.fail("there is no result to undo");
 const notUndone = /^\w+ "a" is not undone, because its result cannot be recorded/;
@@ -31,6 +32,10 @@ async function finishUnseen(w: Workshop, ask: Ask, result: unknown): Promise<voi
   await w.after();
 }
 
+function smallTest(title: string, run: () => Promise<void>): void {
+  test(title, () => withLimits({ historyCapacityBytes: 12_000, historyNotesBytes: 2_000 }, run));
+}
+
 suite("a result that cannot be recorded", () => {
   for (const [title, ask, result] of [
     ["a child with a huge result", child, huge],
@@ -38,7 +43,7 @@ suite("a result that cannot be recorded", () => {
     ["a task with a huge result", task, huge],
     ["a task with an invalid result", task, 7],
   ] as const)
-    test(`a cancel reports that it cannot undo ${title}`, async () => {
+    smallTest(`a cancel reports that it cannot undo ${title}`, async () => {
       await using w = await workshop(small);
       await finishUnseen(w, ask, result);
       await w.runs.cancel("r");
@@ -49,41 +54,47 @@ suite("a result that cannot be recorded", () => {
       assert.match(String((await w.after()).error?.message), /not undone: \w+ "a" \(its result/);
     });
 
-  test("a scope that cannot undo its child fails the run, and ends as usual without an undo", async () => {
-    for (const [ask, expected] of [
-      [child, "SESSIONTOOLONG"],
-      [plainChild, "TimeoutError"],
-    ] as const) {
-      await using w = await workshop(small);
-      const scoped: Ask = (run) =>
-        run.scope("s", { timeout: 50 }, (ctx) => ask(ctx, w)).catch(({ name }: Error) => name);
-      await finishUnseen(w, scoped, huge);
-      await w.deploy((ctx) => scoped(ctx, w));
-      const { error, result } = await w.after();
-      assert.equal(error?.code ?? result, expected);
-    }
-  });
+  smallTest(
+    "a scope that cannot undo its child fails the run, and ends as usual without an undo",
+    async () => {
+      for (const [ask, expected] of [
+        [child, "SESSIONTOOLONG"],
+        [plainChild, "TimeoutError"],
+      ] as const) {
+        await using w = await workshop(small);
+        const scoped: Ask = (run) =>
+          run.scope("s", { timeout: 50 }, (ctx) => ask(ctx, w)).catch(({ name }: Error) => name);
+        await finishUnseen(w, scoped, huge);
+        await w.deploy((ctx) => scoped(ctx, w));
+        const { error, result } = await w.after();
+        assert.equal(error?.code ?? result, expected);
+      }
+    },
+  );
 
   for (const undoUnfinished of [false, true])
-    test(`a cancel ${undoUnfinished ? "undoes" : "reports"} such a step if undoUnfinished is ${undoUnfinished}`, async () => {
-      for (const result of [huge, new Map()]) {
-        await using w = await workshop(small);
-        await w.deploy(async (ctx) => {
-          // The backoff of this undo makes the next delivery replay the cancel.
-          await ctx.step("first", () => {}, {
-            undo: (_, { attempt }) => attempt > 1 || failing("busy")(),
+    smallTest(
+      `a cancel ${undoUnfinished ? "undoes" : "reports"} such a step if undoUnfinished is ${undoUnfinished}`,
+      async () => {
+        for (const result of [huge, new Map()]) {
+          await using w = await workshop(small);
+          await w.deploy(async (ctx) => {
+            // The backoff of this undo makes the next delivery replay the cancel.
+            await ctx.step("first", () => {}, {
+              undo: (_, { attempt }) => attempt > 1 || failing("busy")(),
+            });
+            await ctx.scope("s", { undoUnfinished }, (inner) =>
+              inner.step("a", () => w.pause(100).then(() => result), {
+                undo: (given) => w.ran.push(given),
+              }),
+            );
           });
-          await ctx.scope("s", { undoUnfinished }, (inner) =>
-            inner.step("a", () => w.pause(100).then(() => result), {
-              undo: (given) => w.ran.push(given),
-            }),
-          );
-        });
-        await w.start();
-        await w.runs.cancel("r");
-        assert.equal((await w.after("1m")).state, "cancelled");
-        assert.deepEqual(w.ran, undoUnfinished ? [undefined] : []);
-        assert.equal(w.errors.filter((text) => notUndone.test(text)).length, 1 - w.ran.length);
-      }
-    });
+          await w.start();
+          await w.runs.cancel("r");
+          assert.equal((await w.after("1m")).state, "cancelled");
+          assert.deepEqual(w.ran, undoUnfinished ? [undefined] : []);
+          assert.equal(w.errors.filter((text) => notUndone.test(text)).length, 1 - w.ran.length);
+        }
+      },
+    );
 });

@@ -90,7 +90,7 @@ const mistakes: readonly (readonly [string, Mistake, RegExp])[] = [
   ],
   ["an oversized step result", (ctx) => ctx.step("a", () => large), /step "a" is 1000002 bytes/],
   ["an oversized child input", (ctx) => ctx.child("a", "kid", large), /child "a" is 1000002 bytes/],
-  ["an oversized restart input", (ctx) => ctx.restart(large), /restart is 1000002 bytes/],
+  ["an oversized restart input", (ctx) => ctx.restart(large.repeat(5)), /restart is 5000002 bytes/],
   [
     "a child that the node rejects",
     (ctx) => ctx.child("a", "kid", nested),
@@ -129,7 +129,7 @@ describe("a full history", () => {
     const { error } = await w.after("1d");
     assert.match(
       error?.message ?? "",
-      /step "page#4" the history would have \d+ bytes; .* is 200000/,
+      /before step "page#5" the history has \d+ bytes; .* is 200000/,
     );
     assert.deepEqual([w.ran, w.warnings.length], [[0, 1, 2, 3], 1]);
     assert.match(w.warnings[0] ?? "", /run "r" of workflow "w" is half full.*ctx\.restart/);
@@ -150,13 +150,6 @@ describe("a full history", () => {
       assert.match((await refusal(w.runs.result("r"))).message, /was cancelled$/);
       assert.deepEqual(counts, { done: recordsMax - 1, undone: recordsMax - 1 });
     }));
-
-  test("a parent fails if its child's result does not fit into its history", async () => {
-    await using w = await workshop(workflow("w", { maxBytes: 10_000 }));
-    w.db.workflows("kid").work(async () => "x".repeat(20_000));
-    await w.deploy((ctx) => ctx.child("kid", "kid"));
-    assert.equal((await w.start()).error?.code, "SESSIONTOOLONG");
-  });
 });
 
 describe("values that fail their schemas", () => {

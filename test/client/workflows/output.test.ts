@@ -59,8 +59,8 @@ suite("the output of steps", () => {
   });
 
   test("a result that cannot be recorded discards its output", async () => {
-    for (const result of [new Map(), "x".repeat(2_000)]) {
-      await using w = await workshop(workflow("w", { maxBytes: 1_024 }));
+    for (const result of [new Map(), "x".repeat(1_000_000)]) {
+      await using w = await workshop();
       await w.deploy((ctx) => ctx.step("s", ({ emit }) => emit("a").then(() => result)));
       assert.equal((await w.start()).state, "failed");
       const lines = w.follow();

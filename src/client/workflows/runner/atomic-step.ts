@@ -51,8 +51,7 @@ export class AtomicSteps {
   async apply(call: AtomicCall): Promise<boolean> {
     const { keeper, turns, history, keys } = this.#parts;
     const done = this.#outcomeOf(call);
-    // The longer form of its record must fit, or the group would be applied and not recorded.
-    if (history.entry(call, { ...done, slot: 99_999 }) === undefined) return false;
+    if (!history.maybeAdmit(call)) return false;
     const requests = await requestsOf(call, this.#parts);
     const entry = must(history.entry(call, done));
     try {
@@ -127,8 +126,7 @@ export class AtomicSteps {
   /** Writes the history record of a group whose receipt exists. */
   async #record(call: Call, done: CallOutcome, slot: number): Promise<void> {
     const { turns, history, keys } = this.#parts;
-    const entry = history.entry(call, { ...done, slot });
-    if (entry === undefined) return;
+    const entry = must(history.entry(call, { ...done, slot }));
     await turns.writeWith(entry, []);
     await this.#expireReceipt(keys.ofCall(call), slot);
     await history.give(entry);

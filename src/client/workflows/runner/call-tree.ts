@@ -385,7 +385,6 @@ export class CallTree {
   onAdd: ((call: Call, ask: Ask) => void) | undefined;
   readonly #occurrences = new Map<string, number>();
   #openScopesCount = 0;
-  hasMap = false;
 
   /** Whether the code has no call whose outcome could let it go on. */
   get hasOnlyScopes(): boolean {
@@ -397,7 +396,6 @@ export class CallTree {
     this.#open.set(call.key, call);
     this.index.add(call);
     this.fresh.push(call);
-    this.hasMap ||= "map" in ask;
     if (ask.type === "scope") this.#openScopesCount++;
     for (const each of scope.path) if (each !== this.root) each.calls.push(call);
     this.count++;

@@ -109,7 +109,7 @@ export interface ScopeAsk extends StopRules {
 /** The start of a map's next item. */
 interface ItemAsk {
   readonly type: "item";
-  readonly hasCapacity: () => boolean;
+  readonly hasCapacity: (maxCount: number) => boolean;
 }
 
 export type Ask = { readonly name: string } & (

@@ -9,6 +9,7 @@ import { HistoryOrder } from "../../../protocol/history-order.ts";
 import {
   type CallName,
   decodeHistory,
+  firstRecord,
   type HistoryEvent,
   type StoredRunError,
   skippedPlaces,
@@ -95,10 +96,21 @@ export class DeliveryEnd {
     let data: string | undefined;
     try {
       data = await end.encoded;
-      checkValueSize(data, next === "done" ? "the result of the run" : "the input of restart");
+      if (next === "done") checkValueSize(data, "the result of the run");
+      else this.#parts.history.space.checkRestart(data);
     } catch (error) {
       replay.overrule(error);
       return false;
+    }
+    if (
+      next === "restart" &&
+      data !== undefined &&
+      Buffer.byteLength(data) > limits.runValueMaxBytes
+    ) {
+      // The last results must not wait for that many writes.
+      if (turns.hasUnwritten) return turns.flush().then(() => false);
+      await this.#carry(data);
+      data = undefined;
     }
     const version = next === "restart" ? host.settings.version : undefined;
     if (!(await turns.leave({ next, ...present({ data, version }), ...this.#handled() })))
@@ -125,6 +137,18 @@ export class DeliveryEnd {
     if (isPermanent(error)) return turns.failAfterRefusal(errorJson(cause));
     await keeper.release(held, host.isTaking() ? limits.clientRetryMaxMs : 0);
     keeper.lose(held, cause as Error);
+  }
+
+  /** Sends the input of a restart that is too large for its turn. */
+  async #carry(input: string): Promise<void> {
+    const { host, held, turns } = this.#parts;
+    const record = Buffer.from(firstRecord(input));
+    const partBytes = limits.valueMaxBytes;
+    for (let index = 0; index * partBytes < record.length; index++) {
+      const data = record.subarray(index * partBytes, (index + 1) * partBytes);
+      const request = { session: held.session, epoch: held.epoch, index, data };
+      await turns.persistently(() => host.keeper.caller.call("workflow.carry", request));
+    }
   }
 
   async #cancelled(): Promise<boolean> {
@@ -259,7 +283,7 @@ export class DeliveryEnd {
       ({ isAwaited, begun }) => (isAwaited && begun?.child) || [],
     );
     return children.length > 0 && host.keeper.caller.supports("handledChildren")
-      ? { handled: JSON.stringify(children) }
+      ? { handled: children }
       : undefined;
   }
 

@@ -349,7 +349,7 @@ export class RunDelivery {
 
   async #announce(call: Call): Promise<void> {
     this.#announced.add(call);
-    if (this.#history.reserve(call, 2, 0))
+    if (this.#history.maybeAdmit(call))
       await this.#history.addOfRun({ event: "started", call: call.key });
   }
 
@@ -384,7 +384,7 @@ export class RunDelivery {
     for (const call of starting) {
       if (!("work" in call) || this.#mustAnnounce(call)) continue;
       // Reserve history space for the outcome, or the step would run without being recorded.
-      if (this.#history.reserve(call, this.#steps.running.size + 1, 0)) this.#steps.start(call);
+      if (this.#history.maybeAdmit(call)) this.#steps.start(call);
       else call.loseAttempt();
     }
     const atomic = starting.find(isAtomic);

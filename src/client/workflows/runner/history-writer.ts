@@ -1,5 +1,4 @@
 /** Adds events to a run's history within its limits, and gives them to the code. */
-import { TrubaError } from "../../../base/errors.ts";
 import { limits } from "../../../base/limits.ts";
 import { without } from "../../../base/present.ts";
 import {
@@ -13,7 +12,8 @@ import {
 import type { Caller } from "../../caller.ts";
 import { pooledBytes } from "../../values.ts";
 import { type Call, hasUndo } from "./call-tree.ts";
-import { callText } from "./calls.ts";
+import { HistorySpace } from "./history-space.ts";
+import { shortError } from "./recorded-error.ts";
 import type { Replay } from "./replay.ts";
 import { needsRules3 } from "./rules.ts";
 import type { Turns } from "./turns.ts";
@@ -42,24 +42,22 @@ interface WriterParts {
   readonly of: string;
 }
 
-interface HistorySize {
-  readonly count: number;
-  readonly bytes: number;
-}
-
 export class HistoryWriter {
   /** After a retry: may add to what has happened to a call, before it is recorded. */
   amend: ((call: Call, happened: CallOutcome) => Promise<CallOutcome>) | undefined;
+  readonly space: HistorySpace;
   readonly #parts: WriterParts;
-  /** No retry happens during a delivery. */
-  #sizeAtRetry: HistorySize | undefined;
 
   constructor(parts: WriterParts) {
     this.#parts = parts;
+    this.space = new HistorySpace(parts);
   }
 
   /** Buffers an event and passes it to the code immediately. False if the history is full. */
   async add(call: Call, happened: CallOutcome, more?: Omit<Unwritten, "record">): Promise<boolean> {
+    const begins =
+      happened.event === "begun" || happened.event === "ignored" || call.type === "item";
+    if (begins && !this.maybeAdmit(call)) return false;
     const entry = this.entry(call, this.amend ? await this.amend(call, happened) : happened);
     if (entry === undefined) return false;
     this.#parts.turns.add({
@@ -92,7 +90,7 @@ export class HistoryWriter {
     return this.#encoded({ ...happened, atMs: this.#parts.turns.nowMs, rules: 2 });
   }
 
-  /** Encodes an event. If the history is full, fails the run and returns `undefined`. */
+  /** Encodes an event. If its result does not fit, fails the run and returns `undefined`. */
   entry(call: Call, { value, ...happened }: CallOutcome): Entry | undefined {
     const { type, name, occurrence, scope } = call;
     const atMs = this.#parts.turns.nowMs;
@@ -113,27 +111,25 @@ export class HistoryWriter {
     };
     const fitting = this.#withFittingStack(this.#withUsefulTraits(event));
     const entry = this.#encodedInMap(call, fitting, value) ?? this.#encoded(fitting, value);
-    // A scope that has begun must be able to end.
-    const isReserved = type === "scope" && (call.begun !== undefined || "isItem" in call);
-    return isReserved || this.reserve(event, 1, entry.record.length) ? entry : undefined;
+    const { length } = entry.record;
+    if ("error" in fitting && !this.space.holdsError(call, fitting.event === "error", length)) {
+      const short = { ...fitting, error: shortError(fitting.error) };
+      return this.#encodedInMap(call, short, value) ?? this.#encoded(short);
+    }
+    if (value === undefined || this.space.holds(call, length)) return entry;
+    this.#parts.replay.fail(this.space.resultRefusal(call));
+    return undefined;
   }
 
-  /** Checks that this many more records and bytes fit, or else fails the run. Undos always fit. */
-  reserve(call: CallName, addedCount: number, addedBytes: number): boolean {
-    const { replay, turns } = this.#parts;
-    const hasMap = replay.calls.hasMap;
-    const maxBytes = hasMap ? limits.historyMaxBytes : this.#parts.maxBytes;
-    const count = turns.records.length + addedCount;
-    const bytes = turns.bytes + addedBytes;
-    const maxCount = hasMap ? Infinity : limits.historyRecordsMaxCount;
-    if (call.type === "undo" || (count <= maxCount && bytes <= maxBytes)) return true;
-    const size =
-      count > maxCount
-        ? `${count} records; the limit is ${maxCount}`
-        : `${bytes} bytes; the limit (maxBytes) is ${maxBytes}`;
-    const text = `with ${callText(call)} the history would have ${size}; use ctx.restart or children`;
-    replay.fail(new TrubaError("SESSIONTOOLONG", text));
-    return false;
+  /** Call it before a call or an attempt begins. If the history is full, fails the run. */
+  maybeAdmit(call: Call): boolean {
+    const { replay } = this.#parts;
+    if (call.type === "undo") return true;
+    if (replay.end?.isAbrupt) return false;
+    const refusal = this.space.admit(call);
+    // Code that has returned still counts on the calls that it has not awaited.
+    if (refusal !== undefined && replay.end?.next !== "failed") replay.overrule(refusal);
+    return refusal === undefined;
   }
 
   /**
@@ -149,7 +145,7 @@ export class HistoryWriter {
   /** Warns once, unless the code reads `ctx.isLong`. */
   #maybeWarn(): void {
     const { replay, turns, caller, of } = this.#parts;
-    if (replay.values.isLong || replay.values.watchesLength) return;
+    if (replay.values.watchesLength || !this.space.hasBecomeLong) return;
     caller.logger.warn(
       { recordsCount: turns.records.length, bytes: turns.bytes },
       `the history of ${of} is half full, and each wake replays all of it; use ctx.isLong and ctx.restart in long loops`,
@@ -158,15 +154,15 @@ export class HistoryWriter {
 
   /** The event carries `isLong`, so that a replay does not depend on the limits of its day. */
   #encoded(given: HistoryEvent, value?: string): Entry {
-    const { replay, caller, turns, maxBytes } = this.#parts;
+    const { replay, caller } = this.#parts;
     const hasRules3 = replay.rules === 3 || (needsRules3(given) && caller.supports("runRules3"));
     const event: HistoryEvent = hasRules3 ? { ...given, rules: 3 } : given;
     const entry = entryOf(event, value);
-    const before = (this.#sizeAtRetry ??= this.#sizeUpTo(replay.values.lengthOrigin));
-    const isLong =
-      2 * (turns.records.length + 1) > limits.historyRecordsMaxCount + before.count ||
-      2 * (turns.bytes + entry.record.length) > maxBytes + before.bytes;
-    return isLong ? entryOf({ ...event, isLong }, value) : entry;
+    const { length } = entry.record;
+    const isLong = this.space.isLong(length);
+    const isLarge = !hasRules3 && this.space.needsRules3(length) && caller.supports("runRules3");
+    if (!isLong && !isLarge) return entry;
+    return entryOf({ ...event, ...(isLarge && { rules: 3 }), ...(isLong && { isLong }) }, value);
   }
 
   /** Such an event lacks `isLong`, since an item cannot restart the run. */
@@ -178,11 +174,6 @@ export class HistoryWriter {
       encodeCompact(event, value, { place, earlier: this.#parts.replay.order.events }) ??
       encodeEvent(event, value);
     return { text, record: pooledBytes(text), needsRules3: true };
-  }
-
-  #sizeUpTo(place: number): HistorySize {
-    const records = place < 0 ? [] : this.#parts.turns.records.slice(0, place + 2);
-    return { count: records.length, bytes: records.reduce((sum, { length }) => sum + length, 0) };
   }
 
   /** Only an error that the code receives from its record needs its class and members. */

@@ -1,6 +1,7 @@
 /** An error as a history keeps it. */
+import { limits } from "../../../base/limits.ts";
 import { present } from "../../../base/present.ts";
-import { reasonOf } from "../../../protocol/reason.ts";
+import { reasonOf, truncated } from "../../../protocol/reason.ts";
 import { stackOf } from "../../../protocol/stack.ts";
 import type { RecordedError } from "../../../protocol/workflow-history.ts";
 import { FatalError } from "../../fatal-error.ts";
@@ -24,6 +25,22 @@ export function recordedError(thrown: unknown): RecordedError {
   } catch {
     return { name: "Error", message };
   }
+}
+
+/** For a history that is short of space. It keeps what code is likely to test. */
+export function shortError({ stack: _, traitsJson, ...error }: RecordedError): RecordedError {
+  const short = (text: string): string => {
+    const start = truncated(text, limits.historyShortErrorBytes);
+    return start === text ? text : `${start}…`;
+  };
+  const keepsTraits = (traitsJson?.length ?? 0) <= 2 * limits.historyShortErrorBytes;
+  return {
+    ...error,
+    name: short(error.name),
+    message: short(error.message),
+    ...present({ code: error.code && short(error.code) }),
+    ...(keepsTraits && present({ traitsJson })),
+  };
 }
 
 /** The error that the code receives. Under rules 1 every code is text, and only 3 has traits. */

@@ -29,6 +29,7 @@ import type { WorkflowFunction } from "../context.ts";
 import type { WorkflowDefinition } from "../definition.ts";
 import { Cancelled, TimeoutError } from "../errors.ts";
 import { Failures } from "./failures.ts";
+import { HistoryUsage } from "./history-usage.ts";
 import { thrownError } from "./recorded-error.ts";
 import { Renewals } from "./renewals.ts";
 import { RunValues } from "./run-values.ts";
@@ -78,6 +79,7 @@ export class Replay implements ContextHost {
   readonly failures = new Failures(this.calls);
   readonly scopes = new Scopes(this.calls, this.undos, this.failures);
   readonly values: RunValues;
+  readonly usage = new HistoryUsage();
   readonly renewals = new Renewals();
   /** As of the last event that was applied. */
   readonly order = new HistoryOrder([]);

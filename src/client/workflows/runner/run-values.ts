@@ -5,12 +5,11 @@ import { sha256Hex } from "../../../base/sha256.ts";
 import type { HistoryOrder } from "../../../protocol/history-order.ts";
 import type { FixedValues, History, HistoryEvent } from "../../../protocol/workflow-history.ts";
 import type { WorkflowValue } from "../definition.ts";
+import { keepsCalls } from "./history-usage.ts";
 import { acceptedOutput, changeBySchema } from "./schema-change.ts";
 
 export class RunValues {
   isLong = false;
-  /** The place of the last retry that has kept calls. `isLong` is about the space left after it. */
-  lengthOrigin = -1;
   /** The code has read `ctx.isLong`. */
   watchesLength = false;
   /** New values, which the worker must record before anything that may depend on them. */
@@ -73,10 +72,7 @@ export class RunValues {
     }
     if (event.event === "reuse") this.isLong ||= this.#isLongAt(event.places);
     // A restart before the kept calls would drop them, and the next history would repeat them.
-    if (event.event === "rewind" && (event.isOnly ?? (event.keeps ?? []).length > 0)) {
-      this.isLong = this.#isLongAt([...this.#order.applied.keys()]);
-      this.lengthOrigin = this.#place;
-    }
+    if (keepsCalls(event)) this.isLong = this.#isLongAt([...this.#order.applied.keys()]);
     if (event.event === "rewind" && event.isOnly === undefined)
       for (const place of event.keeps ?? []) this.#salts.set(place, `.${this.#place}`);
   }

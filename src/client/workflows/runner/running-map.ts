@@ -43,7 +43,8 @@ export class RunningMap {
     this.#maybeEnd();
   }
 
-  readonly #hasCapacity = (): boolean => this.#runningCount < this.#parts.items.concurrency;
+  readonly #hasCapacity = (maxCount = Infinity): boolean =>
+    this.#runningCount < Math.min(maxCount, this.#parts.items.concurrency);
 
   get #isOpen(): boolean {
     return this.#scope.state === "open" && !this.#parts.scopes.isCodeOver;

@@ -5,6 +5,7 @@
  */
 import { assert, must } from "../../../base/assert.ts";
 import { TrubaError } from "../../../base/errors.ts";
+import { limits } from "../../../base/limits.ts";
 import { type Graces, withGrace } from "../../../protocol/graces.ts";
 import type {
   AnyRequest,
@@ -22,8 +23,13 @@ import { type Slice, type Unwritten, UnwrittenEntries } from "./unwritten.ts";
 
 export type TurnEnd = Pick<
   RequestOf<"workflow.turn">,
-  "next" | "untilMs" | "data" | "version" | "final" | "handled"
->;
+  "next" | "untilMs" | "data" | "version" | "final"
+> & { readonly handled?: Handled };
+
+type Handled = readonly { readonly workflow: string; readonly id: string }[];
+
+/** The names of this many children always fit a turn. */
+const handledPerTurn = 1_024;
 
 export class Turns {
   /** Unused signals, oldest first. */
@@ -123,6 +129,7 @@ export class Turns {
   async leave(end: TurnEnd, last?: Unwritten): Promise<boolean> {
     // The caller's decision rests on the signals seen so far, not on those the next writes fetch.
     const { seen } = this;
+    if (end.handled !== undefined) end = { ...end, handled: await this.#sendAhead(end.handled) };
     let slice;
     while (!(slice = this.unwritten.next()).isAll) await this.#writeNext();
     try {
@@ -181,6 +188,19 @@ export class Turns {
     this.bytes += record.length;
   }
 
+  /** Returns the handled children that are left for the last turn. */
+  async #sendAhead(children: Handled): Promise<Handled> {
+    const count = this.#caller.supports("largeHistories")
+      ? handledPerTurn
+      : limits.runTurnItemsMaxCount;
+    for (let at = count; at < children.length; at += count)
+      await this.#send(
+        { entries: [], output: undefined },
+        { handled: children.slice(at, at + count) },
+      );
+    return children.slice(0, count);
+  }
+
   async #writeNext(): Promise<void> {
     const slice = this.unwritten.next();
     await this.#send(slice, {});
@@ -189,7 +209,7 @@ export class Turns {
 
   async #send(
     { entries, output }: Pick<Slice, "entries" | "output">,
-    end: TurnEnd & { readonly seen?: number },
+    { handled, ...end }: TurnEnd & { readonly seen?: number },
     others: readonly AnyRequest[] = [],
   ): Promise<readonly unknown[]> {
     const { session, epoch } = this.#held;
@@ -207,6 +227,7 @@ export class Turns {
       ...(this.unwrittenAttempts !== undefined && { attempts: this.unwrittenAttempts }),
       ...(used.length > 0 && { used: JSON.stringify(used) }),
       ...(namesSteps && { running: JSON.stringify(this.running) }),
+      ...(handled !== undefined && { handled: JSON.stringify(handled) }),
       ...end,
     };
     const requests: AnyRequest[] = [{ verb: "workflow.turn", request }, ...others];

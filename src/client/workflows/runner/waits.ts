@@ -78,7 +78,9 @@ export class Waits {
 
   async #maybeStartItem(unbegun: readonly Call[]): Promise<boolean> {
     const { replay, history } = this.#parts;
-    const start = unbegun.find((call) => call.type === "item" && call.hasCapacity());
+    const start = unbegun.find(
+      (call) => call.type === "item" && call.hasCapacity(history.space.itemsMaxCount),
+    );
     return start !== undefined && replay.end === undefined && history.add(start, { event: "done" });
   }
 
@@ -99,8 +101,7 @@ export class Waits {
   async end({ call, signal, atMs }: EndedWait): Promise<boolean> {
     const { replay, history, turns } = this.#parts;
     if (signal?.type === "oversized") {
-      const text = `the results of the ${call.type === "task" ? "tasks" : "children"}, with ${callText(call)}, are more than the history can hold (maxBytes)`;
-      replay.fail(new TrubaError("SESSIONTOOLONG", text));
+      replay.fail(history.space.resultRefusal(call));
       return false;
     }
     const happened: CallOutcome =

@@ -37,7 +37,7 @@ export function namingRetryOf({
       "BADVALUE",
       `only is ${shown(names)}; it must be an array of names, such as ["charge"]`,
     );
-  checkedCount("the length of only", names.length, 1, limits.historyRecordsMaxCount);
+  checkedCount("the length of only", names.length, 1, limits.historyCapacityCount);
   return {
     only: names.map((name) => checkedLabel("a name in only", name, 2 * limits.callNameMaxBytes)),
     isForced: force,

@@ -2,6 +2,7 @@
 import { must } from "../../../base/assert.ts";
 import { limits } from "../../../base/limits.ts";
 import { present } from "../../../base/present.ts";
+import { recordsLimit } from "../../../protocol/history-limits.ts";
 import { type HistoryEvent, encodeEvent, labelOfCall } from "../../../protocol/workflow-history.ts";
 import { storedRefusal } from "../../error-wording.ts";
 import type { ErrorOutcome } from "../../outcome.ts";
@@ -58,6 +59,17 @@ export function checkedRewind(
   const count = session.recordsCount + 1;
   const bytes = session.bytes + recordOf(rewind, atMs).length;
   if (count < limits.historyRecordsMaxCount && bytes < maxBytes) return rewind;
+  if (hasFeature(tables, "largeHistories")) {
+    // Only a worker knows the limit of a run with maps. The rest of the capacity is for a cancel.
+    const maxCount = limits.historyCapacityCount - limits.historyReserveCount;
+    const isLarge = run.extension.needsRules3;
+    const fits = isLarge
+      ? count < maxCount && bytes < limits.historyMaxBytes
+      : count < recordsLimit(maxBytes) && bytes < maxBytes;
+    if (fits) return rewind;
+    const isFinal = isLarge || bytes >= limits.historyMaxBytes;
+    return storedRefusal("rewindBeyondLimit", workflow, id, count, bytes, isFinal ? 0 : maxBytes);
+  }
   return storedRefusal("rewindFull", workflow, id, count, bytes, maxBytes);
 }
 

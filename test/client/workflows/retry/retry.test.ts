@@ -1,6 +1,7 @@
 /** A retry repeats what has failed, and nothing else. The bank's ledger is the judge. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
+import { withLimits } from "../../../../simulator/cluster/small-limits.ts";
 import {
   type DryRun,
   queue,
@@ -345,7 +346,7 @@ suite("a plain retry", () => {
     await using w = await bankWorkshop();
     w.db.workflows("c").work((ctx) => w.bank.pay(ctx, 1).then(() => "x".repeat(3_000)));
     await w.deploy((ctx) => ctx.child("c", "c"), { as: workflow("w", { maxBytes: 2_000 }) });
-    await w.start();
+    await withLimits({ historyCapacityBytes: 2_000 }, () => w.start().then(() => w.after("1m")));
     assert.equal((await w.after("1m")).error?.code, "SESSIONTOOLONG");
     await w.deploy((ctx) => ctx.child("c", "c"));
     await w.runs.retry("r");
