@@ -239,6 +239,27 @@ export const runScenes: Readonly<Record<string, Scene>> = {
     log.call("workflow.start", { ...child, parent: held.session, input: "1" });
     log.call("workflow.turn", { ...again(child.id), next: "cancelled" });
   },
+  "a retry of one item of a map"(log) {
+    log.needLevel(4);
+    const items = [
+      '[0,5,0,"/a",0,-1]',
+      `[1,4,2,"/s",0,0,0,"",{"error":${error}}]`,
+      '[1,4,1,"",0,0,"","",{"error":2}]',
+      '[0,5,0,"/b",0,1]',
+      `[4,1,2,"/s",0,0,0,"",{"error":2,"untilMs":5}]`,
+    ];
+    const map = event("scope", "m", { event: "begun", items: 2, cause: -1, rules: 3 });
+    const records = [map, ...items.map((text) => Buffer.from(text))];
+    log.call("workflow.turn", {
+      ...begin(log, "r"),
+      records,
+      rules: 3,
+      attempts: "[[5,2,9]]",
+      next: "waiting",
+    });
+    log.call("workflow.retry", { ...named("r"), only: '["m"]' });
+    log.call("workflow.turn", { ...take(log, "r", takenKind(workflow, 1, true)), next: "restart" });
+  },
   "stopped tasks of runs"(log) {
     log.needLevel(4);
     const { session } = begin(log, "r");

@@ -93,3 +93,13 @@ suite("workflows at feature level 2", () => {
         );
     });
 });
+
+test("a map fails its run at feature level 3, before any item starts", async () => {
+  await using node = await TestNode.start({ maxLevel: 3, gateway: false });
+  await using db = await clientOf(node, ways[0]!);
+  const runs = db.workflows("w");
+  const started: number[] = [];
+  runs.work({ onError() {} }, (ctx) => ctx.map("m", [1], (_, item) => started.push(item)));
+  await assert.rejects(runs.result((await runs.start()).id), /ctx.map needs feature level 4/);
+  assert.deepEqual(started, []);
+});
