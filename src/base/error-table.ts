@@ -213,11 +213,17 @@ export const errorKinds = {
     meaning:
       "The workflow has no run with this id. The run was never started, was removed, or has expired.",
   },
+  NOQUESTION: {
+    status: 404,
+    retryable: false,
+    meaning:
+      "The run has no question with this id. It was never asked, or its outcome has expired.",
+  },
   RUNSTATE: {
     status: 409,
     retryable: false,
     meaning:
-      "The run's current state does not allow this signal, retry or deletion. Nothing was changed.",
+      "The run's current state does not allow this signal, question, retry or deletion. Nothing was changed.",
   },
   RUNFAILED: {
     status: 409,
@@ -315,7 +321,7 @@ export const errorKinds = {
     status: 409,
     retryable: false,
     meaning:
-      "The request was already executed, but its response was too large to store. It was not executed again; read the data to see the result.",
+      "The request was already executed, but its response was too large or invalid, or is no longer kept. It was not executed again; read the data to see the result.",
   },
   REQUESTREUSED: {
     status: 409,

@@ -142,6 +142,8 @@ export const featureLevels = {
   runRules3: 4,
   /** A run with rules 3 has a larger reserve, and a restart carries up to `maxBytes`. */
   largeHistories: 4,
+  /** `workflow.ask`, and the replies in a turn. */
+  questions: 4,
   /** A retry keeps the calls that it need not repeat: `only`, dry runs, and unreceived failures. */
   exactRetry: 4,
   /** `ctx.map`: its compact records, and the note with the attempts that have no record. */

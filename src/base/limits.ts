@@ -228,6 +228,14 @@ export const limits = {
   runSignalsMaxCount: 1_024,
   /** Maximum total size of a run's unconsumed signals. */
   runSignalsMaxBytes: 4_194_304,
+  /** Default timeout of a question. It outlasts the silence of a lost worker. */
+  questionTimeoutDefaultMs: 50_000,
+  /** How long a caller waits beyond that timeout to learn that its question is withdrawn. */
+  withdrawalWaitMs: 3_000,
+  /** Size of the answers that a partition keeps for repeated questions. */
+  answersKeepBytes: 16_777_216,
+  /** How long an answer is kept beyond that size, or on a full node. */
+  answerKeepMinMs: 60_000,
   /** Default size of the events that a run keeps. Beyond it, the oldest are dropped. */
   runEventsDefaultBytes: 1_048_576,
   /** Highest size of a run's events that can be set on a workflow. */

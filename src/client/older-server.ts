@@ -61,6 +61,7 @@ function featuresOf({ verb, request }: AnyRequest): [Feature, string][] {
   if (verb === "queue.alter" && request.implementation !== undefined)
     used.push(["gainedPriorities", "adding priorities needs"]);
   if (verb === "workflow.delete") used.push(["workflowDeletion", "deleting a workflow needs"]);
+  if (verb === "workflow.ask") used.push(["questions", "asking a run needs"]);
   if (verb === "workflow.events") used.push(["runEvents", "the events of a run need"]);
   if ("workflow" in request && "group" in request)
     used.push(["runGroups", "a group of runs needs"]);

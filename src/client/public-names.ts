@@ -84,9 +84,11 @@ export { Truba, type TrubaOptions } from "./truba.ts";
 export type { ReadableValue, ValueCodec } from "./values.ts";
 export type { TaskHandler, Worker, WorkOptions } from "./queues/worker.ts";
 export type {
+  AnswerFunction,
   ChildOptions,
   MapOptions,
   NamedSignal,
+  QuestionName,
   Recorded,
   ScopeOptions,
   SignalName,
@@ -103,11 +105,14 @@ export type {
 export {
   type EventTypes,
   type NewRunOptions,
+  type QuestionSchemas,
+  type QuestionTypes,
   type SchemaTypes,
   type StartingOptions,
   type TypesOfSchemas,
   type ValueArguments,
   type ValueTypes,
+  type WithQuestions,
   workflow,
   type WorkflowDefinition,
   type WorkflowOptions,
@@ -120,6 +125,7 @@ export { FatalError } from "./fatal-error.ts";
 export { RetryLater } from "./retry-later.ts";
 export type { RunEvent, RunEventsOptions } from "./workflows/event-reader.ts";
 export { Cancelled, TimeoutError } from "./workflows/errors.ts";
+export type { AskOptions } from "./workflows/asking.ts";
 export type { GroupWorkflows } from "./workflows/group-workflows.ts";
 export type {
   BlockedRun,
@@ -140,6 +146,7 @@ export type {
 } from "./workflows/workflows.ts";
 export type {
   AwaitedCall,
+  OpenQuestion,
   RetriedCall,
   RunError,
   RunEventSource,

@@ -24,6 +24,7 @@ const operationTypes: Partial<Record<Verb, SpanFacts["type"]>> = {
   "session.signal": "send",
   "workflow.start": "send",
   "workflow.signal": "send",
+  "workflow.ask": "send",
   "session.store": "settle",
   "session.delete": "settle",
 };

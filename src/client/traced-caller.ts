@@ -160,6 +160,11 @@ export class TracedCaller extends Caller {
     return this.#inSpan("internal", facts, this.#api.context.active(), run);
   }
 
+  /** Runs a call that takes several requests. */
+  exchange<T>(facts: SpanFacts, run: () => Promise<T>): Promise<T> {
+    return this.#inSpan("client", facts, this.#api.context.active(), run);
+  }
+
   async #groupIn(
     trace: Traced,
     requests: readonly AnyRequest[],
@@ -220,6 +225,15 @@ export function processing<T>(
 /** As {@link processing}, for a step of a workflow. */
 export function inStepSpan<T>(caller: Caller, facts: SpanFacts, run: () => Promise<T>): Promise<T> {
   return caller instanceof TracedCaller ? caller.step(facts, run) : run();
+}
+
+/** As {@link processing}, for a question and the wait for its answer. */
+export function inClientSpan<T>(
+  caller: Caller,
+  facts: SpanFacts,
+  run: () => Promise<T>,
+): Promise<T> {
+  return caller instanceof TracedCaller ? caller.exchange(facts, run) : run();
 }
 
 /** Throws TrubaError BADVALUE. */

@@ -141,6 +141,11 @@ const refusals = {
     text: (workflow: string, id: string, call: string) =>
       `${runText({ workflow, id })} cannot repeat ${JSON.stringify(call)}, which is still running; wait until it ends, or leave it out`,
   },
+  pastAnswer: {
+    code: "RUNSTATE",
+    text: (workflow: string, id: string, call: string) =>
+      `${runText({ workflow, id })} cannot go back past the question ${JSON.stringify(call)}, whose caller relies on its outcome; repeat only later calls, or cancel the run`,
+  },
   onlyChildInput: {
     code: "RUNSTATE",
     text: (workflow: string, id: string, call: string) =>

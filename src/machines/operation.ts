@@ -130,6 +130,8 @@ export const operationCodes = {
   queueAlterPriorities: define(176, { effect: "configures", level: 4 }),
   queueResults: define(178, "queue.ackmany"),
   workflowCarry: define(184, "workflow.carry"),
+  workflowAsk: define(186, "workflow.ask"),
+  workflowForget: define(187, "workflow.forget"),
 } as const;
 
 /** The codes of one machine. Their names begin with its noun. */

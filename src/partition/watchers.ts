@@ -8,7 +8,7 @@ import type { MachineStack } from "../machines/stack.ts";
 import type { RunName } from "../machines/workflows/run-errors.ts";
 
 export interface Watcher {
-  /** The name of a queue, {@link subjectOfRun} or {@link outputSubject}. */
+  /** The name of a queue, the names of a question, {@link subjectOfRun} or {@link outputSubject}. */
   readonly subject: string;
   /** The number of the task or run to watch, or 0 for any event of the subject. */
   readonly item: number;
@@ -32,6 +32,7 @@ export class Watchers {
       for (const key of woken) wake(byItem.get(key));
     });
     const wakeReaders = (run: number): void => wake(this.#watchers.get(outputSubject)?.get(run));
+    workflows.questions.onChange = (names) => wake(this.#watchers.get(names)?.get(0));
     workflows.watchOutput(wakeReaders);
     workflows.watch((run, number) => {
       wake(this.#watchers.get(subjectOfRun(run))?.get(0));

@@ -32,7 +32,19 @@ type Earlier = readonly Partial<Fields>[];
 
 /** Both are stored as indexes, so their orders must not change. */
 const events = ["begun", "attempt", "ignored", "timeout", "error", "done"];
-const types = ["item", "scope", "step", "task", "child", "undo", "atomic", "sleep", "waitFor"];
+const types = [
+  "item",
+  "scope",
+  "step",
+  "task",
+  "child",
+  "undo",
+  "atomic",
+  "sleep",
+  "waitFor",
+  "question",
+  "answer",
+];
 const absent = "";
 /** A longer value gets the full form, in which the node can leave it on disk. */
 const valueMaxLength = 512;

@@ -22,6 +22,8 @@ export const callTypes = [
   "atomic",
   "sleep",
   "waitFor",
+  "question",
+  "answer",
   "child",
   "scope",
   "task",
@@ -175,6 +177,10 @@ export type CallEvent = CallFacts &
         readonly startedAtMs?: number;
         /** For a wait: the name of the signal received. */
         readonly signal?: string;
+        /** For a question and its answer: the id of the question. */
+        readonly question?: string;
+        /** For an answer: the message of the error that its caller has got instead. */
+        readonly rejected?: string;
         /** For a task without a result schema: how `value` holds the bytes of its result. */
         readonly encoding?: "utf8" | "base64";
         readonly value?: unknown;

@@ -70,6 +70,13 @@ export function checkRunId(field: string, id: string): void {
   throw new TrubaError("BADVALUE", text);
 }
 
+/** A question's id is its request id, which may be quoted. Throws TrubaError BADVALUE. */
+export function checkQuestionId(field: string, id: string): void {
+  if (/^("[!-~]{1,64}"|[!-~]{1,64})$/.test(id)) return;
+  const wanted = `1 to ${limits.requestIdMaxBytes} printable ASCII characters without spaces`;
+  throw new TrubaError("BADVALUE", `${field} is ${shown(id)}; it must be ${wanted}`);
+}
+
 /** Formats a run for messages, for example `run "order-7" of workflow "order"`. */
 export function runText({ workflow, id }: { workflow: string; id: string }): string {
   return `run ${JSON.stringify(id)} of workflow ${JSON.stringify(workflow)}`;

@@ -93,6 +93,7 @@ function Details({ run }: { run: RunDetails }) {
             ["Group", run.group],
             ["Parent", parent && <RunLink run={parent} />],
             ["Unused signals", unused || undefined],
+            ["Open questions", questionsText(run)],
             ["Dropped signals", run.droppedSignals],
           ]}
         />
@@ -117,6 +118,14 @@ function Details({ run }: { run: RunDetails }) {
       )}
     </>
   );
+}
+
+/** `1 × add (taken), 19 × add (pending)` */
+function questionsText({ questions = [] }: RunDetails): string | undefined {
+  const counts = new Map<string, number>();
+  for (const text of questions.map(({ name, state }) => `${name} (${state})`))
+    counts.set(text, (counts.get(text) ?? 0) + 1);
+  return [...counts].map(([text, count]) => `${count} × ${text}`).join(", ") || undefined;
 }
 
 function waitingSteps({ steps = [], state }: RunDetails): RunStep[] {
@@ -179,7 +188,7 @@ function Wait({ step: { type, name, attempts, untilMs, child, queue } }: { step:
       </div>
     );
   if (type === "sleep") return <div>a sleep that ends {when}</div>;
-  if (type !== "waitFor")
+  if (type !== "waitFor" && type !== "question")
     return (
       <div>
         attempt {attempts + 1} of {name}, {when}
@@ -187,7 +196,7 @@ function Wait({ step: { type, name, attempts, untilMs, child, queue } }: { step:
     );
   return (
     <div>
-      the signal <b>{name}</b>
+      the {type === "waitFor" ? "signal" : type} <b>{name}</b>
       {when && <>; times out {when}</>}
     </div>
   );

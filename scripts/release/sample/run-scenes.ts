@@ -212,6 +212,39 @@ export const runScenes: Readonly<Record<string, Scene>> = {
     log.call("workflow.turn", { ...again, next: "done" });
     log.call("workflow.signal", { ...named("r"), name: "go", start: "null" });
   },
+  questions(log) {
+    log.needLevel(4);
+    const held = begin(log, "r");
+    const ask = (question: string, options = {}) =>
+      log.once(log.operation("workflow.ask", { ...named("r"), name: "add", question, ...options }));
+    for (const question of "abcdefa") ask(question, { data: json, waitMs: 0 });
+    ask("a");
+    ask("late", { timeoutMs: 1 });
+    log.pass(10);
+    const replies = [
+      `answered a ${json}`,
+      `rejected b ${error}`,
+      "interrupted c",
+      "withdrawn d",
+    ].join("\n");
+    const records = [event("question", "add", { signal: "add", question: "a", cause: -1 })];
+    log.call("workflow.turn", {
+      ...held,
+      seen: 7,
+      records,
+      used: "[0,1,2,3,4]",
+      replies,
+      next: "waiting",
+    });
+    log.pass(2_000);
+    log.refuse("RUNSTATE", "workflow.retry", { ...named("r"), from: "add" });
+    for (const question of "bc") log.call("workflow.forget", { ...named("r"), question });
+    ask("g");
+    log.call("workflow.turn", { ...take(log, "r"), next: "restart" });
+    log.call("workflow.turn", { ...take(log, "r"), used: "[0]", ...failed });
+    ask("h");
+    log.call("workflow.remove", named("r"));
+  },
   "exact retries"(log) {
     log.needLevel(4);
     const held = begin(log, "r");

@@ -16,6 +16,7 @@ import { fieldsOf, type ReplyFields } from "./reply-fields.ts";
 import { dryRunText } from "./retry-text.ts";
 import {
   truncateCell,
+  runAnswerText,
   runDetailsText,
   runEventsText,
   runListText,
@@ -63,6 +64,8 @@ const runTexts: Readonly<Partial<Record<string, (response: never) => string>>> =
   "workflow.events": runEventsText,
   "workflow.list": runListText,
   "workflow.result": runResultText,
+  "workflow.ask": runAnswerText,
+  "workflow.answer": runAnswerText,
 };
 
 /** Formats any reply as one line. */

@@ -53,6 +53,10 @@ export function runDetailsText(run: ResponseOf<"workflow.get">, graceOption = "G
       "unused signal",
       `${name}, sent at ${momentText(atMs)}`,
     ]),
+    ...(run.questions ?? []).map(({ name, state, question }): Pair => [
+      "question",
+      `${name}, ${state}, with the id ${question}`,
+    ]),
     ["dropped signals", run.droppedSignals?.toString()],
     ["last event", run.lastEvent?.toString()],
     ["steps", run.steps === undefined ? "no longer kept" : undefined],
@@ -90,6 +94,20 @@ export function runListText(
 
 export function runResultText({ state, output, error }: ResponseOf<"workflow.result">): string {
   return givenPairs([
+    ["state", state],
+    ["output", output],
+    ["error", errorText(error)],
+  ]).trimEnd();
+}
+
+export function runAnswerText({
+  question,
+  state,
+  output,
+  error,
+}: ResponseOf<"workflow.ask">): string {
+  return givenPairs([
+    ["question", question],
     ["state", state],
     ["output", output],
     ["error", errorText(error)],
@@ -163,7 +181,8 @@ function waitText({ type, name, attempts, untilMs, child, queue }: RunStep): str
   if (child !== undefined) return runText(child);
   const time = timeText(untilMs);
   if (type === "scope") return `the end of scope ${name}, until ${time}`;
-  if (type === "waitFor") return `signal ${name}${time === undefined ? "" : `, until ${time}`}`;
+  if (type === "waitFor" || type === "question")
+    return `${type === "waitFor" ? "signal" : type} ${name}${time === undefined ? "" : `, until ${time}`}`;
   return `${type === "sleep" ? "the end of a sleep" : `attempt ${attempts + 1} of ${name}`}, at ${time}`;
 }
 

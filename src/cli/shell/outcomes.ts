@@ -8,6 +8,7 @@ import { runText } from "../../protocol/workflow-names.ts";
 import { isOpenRun } from "../../protocol/verbs/workflow-verbs.ts";
 import { counted, momentText } from "../output.ts";
 import { errorText } from "../repl/run-text.ts";
+import { quoted } from "./command-line.ts";
 import type { Values } from "./values.ts";
 
 /** A sentence, a failure with exit code 1, or `undefined` if the response is to be printed. */
@@ -70,6 +71,20 @@ function resultOutcome({ state, error }: ResponseOf<"workflow.result">, given: V
   };
 }
 
+function answerOutcome(
+  { question, state, error }: ResponseOf<"workflow.ask">,
+  given: Values,
+): Outcome {
+  if (state === "answered") return undefined;
+  if (state === undefined) return `Asked ${run(given)}; the question's id is ${question}.`;
+  if (state === "rejected")
+    return { failure: `${run(given)} has rejected the question: ${errorText(error)}` };
+  const option = "name" in given ? `--question ${quoted(question)}` : "--wait 1m";
+  const advice =
+    state === "abandoned" ? "" : `; to wait for the answer, repeat the command with ${option}`;
+  return { failure: (errorText(error) ?? `the question is ${state}`) + advice };
+}
+
 function duplicate({ key, dedup }: Values, earlier: number): string {
   const used = [key && "key", dedup && "dedup id"].filter(Boolean).join(" or ");
   return `Pushed nothing: the ${used} was already used by task ${earlier}.`;
@@ -127,6 +142,10 @@ const outcomes: Outcomes = {
   "workflow.signal": ({ created }, given) =>
     `Sent signal ${shown(given["name"])} to ${created ? "the new " : ""}${run(given)}.`,
   "workflow.result": resultOutcome,
+  "workflow.ask": answerOutcome,
+  "workflow.answer": answerOutcome,
+  "workflow.forget": ({ removed }, given) =>
+    found(removed, "Removed", `outcome of question ${shown(given["question"])}`),
   "workflow.cancel": ({ cancelled, state }, given) =>
     cancelled
       ? `Asked ${run(given)} to stop.`

@@ -82,10 +82,15 @@ const ownTexts: Readonly<Partial<Record<string, (response: never) => string>>> =
   "workflow.get": (run) => runDetailsText(run, "--grace"),
   "workflow.events": runEventsText,
   "workflow.list": (runs) => runListText(runs, { hasCursors: false }),
-  // Replace line breaks and tabs with spaces, because escaping them would break the JSON.
-  "workflow.result": ({ output = "" }: ResponseOf<"workflow.result">) =>
-    cellText(output.replace(/[\t\n\r]/g, " ")),
+  "workflow.result": outputText,
+  "workflow.ask": outputText,
+  "workflow.answer": outputText,
 };
+
+/** Replaces line breaks and tabs with spaces, because escaping them would break the JSON. */
+function outputText({ output = "" }: Pick<ResponseOf<"workflow.result">, "output">): string {
+  return cellText(output.replace(/[\t\n\r]/g, " "));
+}
 
 function note(text: string): void {
   process.stderr.write(`${cellText(text)}\n`);

@@ -67,10 +67,10 @@ export interface RespChannelOptions extends FailoverOptions {
   readonly insert?: (at: Heartbeat, insertion: Insertion) => Promise<void>;
 }
 
-/** A request whose wait a subscription can replace. The other two wait at the node. */
+/** A request whose wait a subscription can replace. The others wait at the node. */
 type WaitingRequest = Extract<
   AnyRequest,
-  { verb: Exclude<WaitingVerb, "queue.task" | "doc.evict"> }
+  { verb: Exclude<WaitingVerb, "queue.task" | "doc.evict" | "workflow.ask"> }
 >;
 
 export class RespChannel implements Channel {
@@ -361,8 +361,12 @@ export class RespChannel implements Channel {
     const { clock, timeoutMs } = this.#options;
     const { waitMs = 0, ...now } = request;
     const wait = { clock, timeoutMs, signal, waitMs: Math.min(waitMs, limits.waitMaxMs) };
-    if (verb === "workflow.result") {
-      const watch = { words: ["WORKFLOW.WATCH", request.workflow, request.id], credit: 1 };
+    if (verb === "workflow.result" || verb === "workflow.answer") {
+      const words =
+        verb === "workflow.result"
+          ? ["WORKFLOW.WATCH", request.workflow, request.id]
+          : ["WORKFLOW.WATCHANSWER", request.workflow, request.id, request.question];
+      const watch = { words, credit: 1 };
       const [ended] = await firstItems((sink) => this.#subscribe({ ...watch, sink }), wait);
       return ended ?? this.call(verb, now as typeof request, { signal, untilMs });
     }
@@ -521,5 +525,11 @@ export class RespChannel implements Channel {
 
 function isBlocking(asked: AnyRequest): asked is WaitingRequest {
   const { verb, request } = asked;
-  return "waitMs" in request && request.waitMs > 0 && verb !== "queue.task" && verb !== "doc.evict";
+  return (
+    "waitMs" in request &&
+    request.waitMs > 0 &&
+    verb !== "queue.task" &&
+    verb !== "doc.evict" &&
+    verb !== "workflow.ask"
+  );
 }

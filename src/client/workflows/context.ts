@@ -7,6 +7,7 @@ import type { Duration } from "../duration.ts";
 import type { Group, Synchronous } from "../group.ts";
 import type {
   EventTypes,
+  QuestionTypes,
   ValueArguments,
   WorkflowDefinition,
   WorkflowTypes,
@@ -131,7 +132,7 @@ export interface MapOptions<Item> {
   readonly key?: (item: Item, index: number) => string | number | bigint;
 }
 
-/** Options of `ctx.waitFor`. */
+/** Options of `ctx.waitFor` and `ctx.answer`. */
 export interface WaitOptions {
   /**
    * After this time, or at this date, the wait resolves with `undefined`. It is compared with the
@@ -153,6 +154,18 @@ type OrTrue<Value> = Value extends undefined | void ? true : Value;
 export type NamedSignal<Types extends WorkflowTypes, Names extends SignalName<Types>> = {
   [Name in Names]: { readonly name: Name; readonly value: SignalValue<Types, Name> };
 }[Names];
+
+/** The names of a workflow's questions. */
+export type QuestionName<Types extends WorkflowTypes> = keyof QuestionTypes<Types> & string;
+
+/** Answers one question. Without a schema, it may declare the type of its argument. */
+export type AnswerFunction<Types extends WorkflowTypes, Name extends QuestionName<Types>> = {
+  answer(
+    question: QuestionTypes<Types>[Name]["question"]["out"],
+  ):
+    | QuestionTypes<Types>[Name]["answer"]["in"]
+    | PromiseLike<QuestionTypes<Types>[Name]["answer"]["in"]>;
+}["answer"];
 
 /**
  * The first argument of a workflow. The workflow's code is replayed from the start after every wait
@@ -233,6 +246,28 @@ export interface WorkflowContext<Types extends WorkflowTypes = WorkflowTypes> {
     names: readonly Name[],
     options: WaitOptions,
   ): Promise<NamedSignal<Types, Name> | undefined>;
+  /**
+   * Waits for one question of `ask`, and gives its caller the result or the error of `work`, which
+   * is workflow code. Resolves with the name in both cases, or with `undefined` on timeout.
+   * @example await ctx.answer("status", () => "packed", { timeout: "1h" });
+   */
+  answer<Name extends QuestionName<Types>>(
+    name: Name,
+    work: AnswerFunction<Types, Name>,
+    options?: WaitOptions,
+  ): Promise<Name | undefined>;
+  /**
+   * Answers the oldest question that has one of several names, and leaves the others waiting.
+   * @example
+   * const name = await ctx.answer(
+   *   { status: () => "unpaid", pay: () => ctx.step("charge", ({ key }) => charge(key)) },
+   *   { timeout: "1h" },
+   * );
+   */
+  answer<Names extends QuestionName<Types>>(
+    functions: { readonly [Name in Names]: AnswerFunction<Types, Name> },
+    options?: WaitOptions,
+  ): Promise<Names | undefined>;
   /**
    * Starts a child workflow exactly once, and returns its result or throws its error.
    * @example const parcel = await ctx.child("ship", shipment, { sku: "pear" });

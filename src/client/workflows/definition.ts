@@ -14,6 +14,11 @@ import { SchemaValues } from "../values.ts";
 export type Schema = StandardSchemaV1 | undefined;
 export type Schemas = Readonly<Record<string, StandardSchemaV1>> | undefined;
 
+/** The schemas of a workflow's questions and their answers, by name. */
+export type QuestionSchemas =
+  | Readonly<Record<string, { readonly question?: Schema; readonly answer?: Schema }>>
+  | undefined;
+
 /** The types of one value: as it is written, and as it is read. */
 export interface ValueTypes {
   readonly in: unknown;
@@ -37,7 +42,32 @@ export interface WorkflowTypes {
   readonly result: ValueTypes;
   readonly signals: Readonly<Record<string, ValueTypes>>;
   readonly events?: ValueTypes;
+  readonly questions?: AnyQuestions;
 }
+
+type AnyQuestions = Readonly<
+  Record<string, { readonly question: ValueTypes; readonly answer: ValueTypes }>
+>;
+
+/** The types of a workflow's questions and their answers, by name. */
+export type QuestionTypes<Types> = Types extends { readonly questions: AnyQuestions }
+  ? Types["questions"]
+  : AnyQuestions;
+
+type MemberTypes<Of, Name> = Name extends keyof Of ? SchemaTypes<Of[Name]> : ValueTypes;
+
+/** The {@link WorkflowTypes} of a workflow that may also have schemas for questions. */
+export type WithQuestions<Types, Questions> = Types &
+  ([keyof Questions] extends [never]
+    ? unknown
+    : {
+        questions: {
+          [Name in keyof Questions & string]: {
+            question: MemberTypes<Questions[Name], "question">;
+            answer: MemberTypes<Questions[Name], "answer">;
+          };
+        };
+      });
 
 /** The {@link WorkflowTypes} of a workflow with these schemas. */
 export type TypesOfSchemas<Input, Result, Signals, Events> = {
@@ -60,6 +90,7 @@ export interface WorkflowOptions<
   Result extends Schema = undefined,
   Signals extends Schemas = undefined,
   Events extends Schema = undefined,
+  Questions extends QuestionSchemas = undefined,
 > {
   /** The schema of its input. */
   readonly input?: Input;
@@ -67,6 +98,8 @@ export interface WorkflowOptions<
   readonly result?: Result;
   /** The schemas of its signals, by name. If set, other signal names are rejected. */
   readonly signals?: Signals;
+  /** The schemas `{ question, answer }` by name; both are optional. If set, other names are rejected. */
+  readonly questions?: Questions;
   /** The schema of the values that its steps emit. */
   readonly events?: Events;
   /**
@@ -91,12 +124,13 @@ export interface WorkflowOptions<
   readonly silence?: Duration;
 }
 
-type AnyOptions = WorkflowOptions<Schema, Schema, Schemas, Schema>;
+type AnyOptions = WorkflowOptions<Schema, Schema, Schemas, Schema, QuestionSchemas>;
 
 const workflowNames: NamesOf<AnyOptions> = {
   input: true,
   result: true,
   signals: true,
+  questions: true,
   events: true,
   eventsBytes: true,
   version: true,
@@ -151,6 +185,8 @@ export interface WorkflowDefinition<Types extends WorkflowTypes = WorkflowTypes>
   readonly events: WorkflowValue;
   /** @internal Throws TrubaError BADVALUE for a name that its schemas lack. */
   signal(name: string): WorkflowValue;
+  /** @internal Likewise. */
+  question(name: string): { readonly question: WorkflowValue; readonly answer: WorkflowValue };
   /** For the type checker only. */
   readonly types?: Types;
 }
@@ -166,10 +202,11 @@ export function workflow<
   Result extends Schema = undefined,
   Signals extends Schemas = undefined,
   Events extends Schema = undefined,
+  Questions extends QuestionSchemas = undefined,
 >(
   name: string,
-  options?: WorkflowOptions<Input, Result, Signals, Events>,
-): WorkflowDefinition<TypesOfSchemas<Input, Result, Signals, Events>> {
+  options?: WorkflowOptions<Input, Result, Signals, Events, Questions>,
+): WorkflowDefinition<WithQuestions<TypesOfSchemas<Input, Result, Signals, Events>, Questions>> {
   refuseSurplus("workflow", 2, arguments);
   const of = `workflow "${nameGiven(name, "the name of a workflow")}"`;
   const given = optionsOf<AnyOptions>(options, workflowNames, of);
@@ -182,12 +219,34 @@ export function workflow<
     input: new WorkflowValue(given.input, `the input of ${of}`),
     result: new WorkflowValue(given.result, `the result of ${of}`),
     events: new WorkflowValue(given.events, `an event of ${of}`),
+    question: questionsGiven(given.questions, of),
     signal(signal) {
       if (signals === undefined || Object.hasOwn(signals, signal))
         return new WorkflowValue(signals?.[signal], `signal "${signal}" of ${of}`);
       const text = `${of} has no signal ${shown(signal)}; it has ${Object.keys(signals).join(", ")}`;
       throw new TrubaError("BADVALUE", text);
     },
+  };
+}
+
+function questionsGiven(given: QuestionSchemas, of: string): WorkflowDefinition["question"] {
+  const valuesOf = (name: string): ReturnType<WorkflowDefinition["question"]> => {
+    const subject = `question "${name}" of ${of}`;
+    if ("~standard" in Object(given?.[name]))
+      throw new TrubaError("BADVALUE", `${subject} is a schema; it must be { question, answer }`);
+    const schemas = optionsOf(given?.[name], { question: true, answer: true }, subject);
+    return {
+      question: new WorkflowValue(schemas.question, subject),
+      answer: new WorkflowValue(schemas.answer, `the answer to ${subject}`),
+    };
+  };
+  if (given === undefined) return valuesOf;
+  const known = new Map(Object.keys(given).map((name) => [name, valuesOf(name)]));
+  return (name) => {
+    const values = known.get(name);
+    if (values !== undefined) return values;
+    const text = `${of} has no question ${shown(name)}; it has ${[...known.keys()].join(", ")}`;
+    throw new TrubaError("BADVALUE", text);
   };
 }
 

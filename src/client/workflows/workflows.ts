@@ -39,12 +39,14 @@ import {
 } from "../queues/transaction.ts";
 import type { AnyTransaction } from "../queues/transaction-libraries.ts";
 import { pooledBytes, textOf } from "../values.ts";
-import type { WorkflowFunction } from "./context.ts";
+import { type AskOptions, askRun } from "./asking.ts";
+import type { QuestionName, WorkflowFunction } from "./context.ts";
 import {
   type EventTypes,
   newRunNames,
   type NewRunOptions,
   parsed,
+  type QuestionTypes,
   runRequest,
   signalRequest,
   type StartingOptions,
@@ -265,6 +267,21 @@ export class Workflows<Types extends WorkflowTypes = WorkflowTypes> {
   }
 
   /**
+   * Asks a run, and returns the result or throws the error of its function in `ctx.answer`. Rejects
+   * with RUNSTATE if the run does not take the question, and with UNKNOWNOUTCOME if it has taken it
+   * and gives no answer.
+   * @example const status = await orders.ask("order-7", "status");
+   */
+  ask<Name extends QuestionName<Types>>(
+    id: string,
+    name: Name,
+    ...value: ValueArguments<QuestionTypes<Types>[Name]["question"]["in"], AskOptions>
+  ): Promise<QuestionTypes<Types>[Name]["answer"]["out"]>;
+  ask(id: string, name: string, value?: unknown, options?: AskOptions): Promise<unknown> {
+    return askRun(this.#caller, this.#definition, { id, name, value }, options);
+  }
+
+  /**
    * Waits for the run's result, however long it takes. Rejects with RUNFAILED if the run has failed
    * or was cancelled; the cause has its `state` and `error`.
    * @example const parcel = await orders.result("order-7");
@@ -318,7 +335,7 @@ export class Workflows<Types extends WorkflowTypes = WorkflowTypes> {
    * @example const { state, steps } = await orders.get("order-7");
    */
   async get(id: string, options?: CallLimits): Promise<SeenRun> {
-    const { input, steps, ...run } = await this.#ask("get", id, options, limitNames);
+    const { input, steps, ...run } = await this.#call("get", id, options, limitNames);
     return { ...withResult(run), input: parsed(input), steps: steps?.map(withResult) };
   }
 
@@ -382,7 +399,7 @@ export class Workflows<Types extends WorkflowTypes = WorkflowTypes> {
    * @example await orders.remove("order-7");
    */
   async remove(id: string, options?: WriteOptions): Promise<boolean> {
-    return (await this.#ask("remove", id, options, writeNames)).removed;
+    return (await this.#call("remove", id, options, writeNames)).removed;
   }
 
   /**
@@ -405,7 +422,7 @@ export class Workflows<Types extends WorkflowTypes = WorkflowTypes> {
     return checkRuns({ ...parts, code }, options);
   }
 
-  #ask<Method extends "get" | "remove">(
+  #call<Method extends "get" | "remove">(
     method: Method,
     id: string,
     options: CallLimits | undefined,

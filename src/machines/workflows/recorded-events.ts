@@ -72,7 +72,7 @@ function isWellFormed(event: HistoryEvent): boolean {
 
 /** Replicas of version 0.6.0 cannot read later notes, and all replicas must agree. */
 function isOfLevel3(event: HistoryEvent): boolean {
-  if (keysIn(event).some((key) => key.startsWith("item "))) return false;
+  if (keysIn(event).some((key) => /^(item|question|answer) /.test(key))) return false;
   return !isNote(event) || ["values", "started", "stop"].includes(event.event);
 }
 

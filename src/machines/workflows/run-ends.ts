@@ -7,6 +7,7 @@ import { storedRefusal } from "../error-wording.ts";
 import type { Moment } from "../machine.ts";
 import type { Outcome } from "../outcome.ts";
 import type { SessionLifecycle } from "../sessions/session-lifecycle.ts";
+import { RunQuestions } from "./questions/run-questions.ts";
 import type { RunName } from "./run-errors.ts";
 import type { RunRewinds } from "./retry/run-rewinds.ts";
 import { type RunRow, extended } from "./run-row.ts";
@@ -19,6 +20,7 @@ const expiryRoundMs = 1_000;
 export class RunEnds {
   /** Called when a run fails, finishes or is removed. Runs during apply, so it must defer work. */
   onEnd: ((name: RunName, number: number) => void) | undefined;
+  readonly questions: RunQuestions;
   readonly #tables: RunTables;
   readonly #sessionLife: SessionLifecycle;
   readonly #wakes: RunWakes;
@@ -34,16 +36,18 @@ export class RunEnds {
     this.#tables = tables;
     this.#sessionLife = sessionLife;
     this.#wakes = wakes;
+    this.questions = new RunQuestions(tables, wakes);
   }
 
   /** Stores the run in its new state. The session of a failed run must be dead already. */
   end(
-    run: RunRow,
+    open: RunRow,
     state: "failed" | "done" | "cancelled",
     outcome: string | undefined,
     moment: Moment,
   ): RunRow {
     const { notes, workflows, events, runs } = this.#tables;
+    const run = this.questions.endRun(open, state, moment);
     if (state === "failed") notes.setError(run, outcome);
     else notes.setOutcome(run, outcome);
     this.report(run, state, moment);
@@ -81,6 +85,7 @@ export class RunEnds {
     const session = isFinished(run) ? undefined : sessionOf(this.#tables, run);
     if (session === undefined) sessions.records.drop(run.number, 0, run.recordsCount);
     else {
+      this.questions.endRun(run, "removed", moment);
       this.#sessionLife.remove(session);
       this.report(run, "removed", moment);
     }

@@ -41,6 +41,10 @@ export function notRetryable(name: RunName): ErrorOutcome {
   return errorOutcome("RUNSTATE", text);
 }
 
+export function questionReused(requestId: string): ErrorOutcome {
+  return errorOutcome("REQUESTREUSED", `request id ${requestId} was used with another question`);
+}
+
 export function tooManySignals(name: RunName, count: number, bytes: number): ErrorOutcome {
   const text = `${runText(name)} would have ${count} unused signals of ${bytes} bytes; the limits are ${limits.runSignalsMaxCount} and ${limits.runSignalsMaxBytes}`;
   return errorOutcome("TOOMANY", text);

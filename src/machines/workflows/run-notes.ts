@@ -12,7 +12,7 @@
  * 64 more if it starts the next run, and the JSON of an error is in `sessions/error-rows.ts`.
  */
 import { must } from "../../base/assert.ts";
-import { type RunSignal, runSignalTypes } from "../../protocol/verbs/workflow-verbs.ts";
+import { type RunSignal, isFromUser, runSignalTypes } from "../../protocol/verbs/workflow-verbs.ts";
 import type { State } from "../../state/state.ts";
 import type { SlotByNumber, TableSlots } from "../row-slots.ts";
 import { type ErrorRows, firstNotePlace } from "../sessions/error-rows.ts";
@@ -224,6 +224,6 @@ export function decodeStart(bytes: Buffer): SignalStart {
 
 function counted(run: RunRow, signal: NewSignal, sign: 1 | -1): RunRow {
   const bytes = sign * dataBytes(signal);
-  if (signal.type !== "signal") return { ...run, endsBytes: run.endsBytes + bytes };
+  if (!isFromUser(signal)) return { ...run, endsBytes: run.endsBytes + bytes };
   return { ...run, signalsCount: run.signalsCount + sign, signalsBytes: run.signalsBytes + bytes };
 }

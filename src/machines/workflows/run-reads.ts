@@ -19,6 +19,7 @@ import {
 } from "../../protocol/verbs/workflow-verbs.ts";
 import { errorOf } from "../outcome.ts";
 import { callsAwaitedByCancel } from "./cancel-waits.ts";
+import { type AnswerQuery, answerOf, openQuestions } from "./questions/question-reads.ts";
 import { RunCallStates } from "./retry/call-states.ts";
 import { dryRun } from "./retry/dry-run.ts";
 import { lostUndosOf } from "./retry/lost-undos.ts";
@@ -71,6 +72,8 @@ export class RunReads {
         return this.#get(this.#run(asked.request), nowMs);
       case "workflow.result":
         return this.result(asked.request);
+      case "workflow.answer":
+        return this.answer(asked.request);
       case "workflow.events":
         return this.events(asked.request);
       case "workflow.history": {
@@ -108,6 +111,10 @@ export class RunReads {
       state: run.state,
       ...present({ output: this.#output(run), error: this.#error(run), hasNextRun }),
     };
+  }
+
+  answer(query: AnswerQuery): ResponseOf<"workflow.answer"> {
+    return answerOf(this.#tables, query);
   }
 
   /** `found` receives the run's number, by which the next read finds it faster. */
@@ -159,6 +166,7 @@ export class RunReads {
       }),
       ...this.#remedies(run, history?.events ?? []),
       signals: unused.map(({ name, atMs }) => ({ name, atMs })),
+      ...present({ questions: openQuestions(this.#tables, run) }),
       ...(isFinished(run) && run.signalsCount > 0 && { droppedSignals: run.signalsCount }),
       ...present({ lastEvent: this.#tables.output.countsOf(run)?.last }),
       ...(run.cancelRequested &&

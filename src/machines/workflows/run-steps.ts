@@ -152,6 +152,13 @@ function withEvent(before: RunStep, event: CallEvent): RunStep {
       };
     }
     case "done": {
+      if (event.rejected !== undefined)
+        return {
+          ...step,
+          state: "failed",
+          errors: [{ atMs, message: event.rejected }],
+          endedAtMs: atMs,
+        };
       const output = JSON.stringify(event.value) as string | undefined;
       return { ...step, state: "done", attempts, endedAtMs: atMs, ...present({ output }) };
     }

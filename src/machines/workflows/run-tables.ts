@@ -4,6 +4,7 @@ import { type Feature, supports } from "../../base/feature-level.ts";
 import type { SessionTables } from "../sessions/session-read.ts";
 import type { SessionRow } from "../sessions/session-row.ts";
 import type { CarriedParts } from "./carried-parts.ts";
+import type { QuestionRows } from "./questions/question-rows.ts";
 import type { RunName } from "./run-errors.ts";
 import type { RunEvents } from "./run-events.ts";
 import type { RunGroups } from "./run-groups.ts";
@@ -18,6 +19,7 @@ export interface RunTables {
   readonly workflows: WorkflowRows;
   readonly runs: RunRows;
   readonly notes: RunNotes;
+  readonly questions: QuestionRows;
   readonly index: RunIndex;
   readonly groups: RunGroups;
   readonly output: RunOutput;

@@ -7,6 +7,8 @@ import { limits } from "../../base/limits.ts";
 import { parseJson } from "../../patch/json-text.ts";
 import { slotOf } from "../../slots/slots.ts";
 import { checkedCount, tooLarge } from "../../protocol/checked-count.ts";
+import { repliesIn, replyStates } from "../../protocol/question-replies.ts";
+import { checkQuestionId } from "../../protocol/workflow-names.ts";
 import { fieldsCheck } from "../../protocol/verbs/request-check.ts";
 import type { RequestOf } from "../../protocol/verbs/requests.ts";
 import { namedFields } from "../../protocol/verbs/verb-facts.ts";
@@ -45,6 +47,7 @@ export function turnOperation(request: RequestOf<"workflow.turn">): Operation {
     isFinal: request.final === true,
     needsRules3: request.rules === 3,
     running: checkedRunning(request.running),
+    replies: checkedReplies(request.replies),
     handled: checkedHandled(request.handled),
     attempts: checkedAttempts(checkedJson("attempts", request.attempts)),
     output:
@@ -60,6 +63,7 @@ export function turnOperation(request: RequestOf<"workflow.turn">): Operation {
       turn.running !== "" && "runningSteps",
       turn.handled.length > 0 && "handledChildren",
       turn.output !== undefined && "runEvents",
+      turn.replies !== "" && "questions",
       turn.needsRules3 && "runRules3",
       turn.attempts !== undefined && "maps",
     ),
@@ -106,6 +110,24 @@ function checkedAttempts(counts: Json | undefined): string | undefined {
     throw new TrubaError("BADVALUE", "attempts must be an array of [place, count, untilMs]");
   checkedCount("the length of attempts", counts.length, 0, limits.mapConcurrencyMax);
   return JSON.stringify(counts);
+}
+
+function checkedReplies(lines: string | undefined): string {
+  if (lines === undefined) return "";
+  const bytes = Buffer.byteLength(lines);
+  if (bytes > limits.valueMaxBytes) throw tooLarge("replies", bytes, limits.valueMaxBytes);
+  for (const { state, question, data } of repliesIn(lines)) {
+    if (!replyStates.includes(state))
+      throw new TrubaError(
+        "BADVALUE",
+        `each line of replies must begin with one of ${replyStates.join(", ")}`,
+      );
+    checkQuestionId("an id in replies", question);
+    const value = checkedJson("a value in replies", data);
+    if (state === "rejected" && !isRecordedError(value))
+      throw new TrubaError("BADVALUE", "an error in replies must have a name and a message");
+  }
+  return lines;
 }
 
 function checkedIndexes(used: Json): number[] {

@@ -4,7 +4,7 @@ import { limits } from "../../base/limits.ts";
 import { without } from "../../base/present.ts";
 import { firstRecord } from "../../protocol/workflow-history.ts";
 import type { RunningStep } from "../../protocol/results/workflow-results.ts";
-import type { PendingSignals } from "../../protocol/verbs/workflow-verbs.ts";
+import { type PendingSignals, isFromUser } from "../../protocol/verbs/workflow-verbs.ts";
 import type { Moment } from "../machine.ts";
 import type { Outcome } from "../outcome.ts";
 import { laneNumber } from "../sessions/lanes.ts";
@@ -12,6 +12,7 @@ import { signalled } from "../sessions/session-errors.ts";
 import type { SessionLifecycle, Turn } from "../sessions/session-lifecycle.ts";
 import type { SessionRow } from "../sessions/session-row.ts";
 import { limitedTurn, passesFailureOn } from "./failed-attempts.ts";
+import { signalsForWorker } from "./questions/question-reads.ts";
 import type { RunEnds } from "./run-ends.ts";
 import type { NewSignal } from "./run-notes.ts";
 import { type RunRow, extended, obstacleOf } from "./run-row.ts";
@@ -82,6 +83,7 @@ export class RunTurns {
     if (written.kind === "error") return written;
     if (next !== "hold") this.#tables.carried.drop(before.number);
     if (makesWay) this.#tables.sessions.pacing.ended(session);
+    this.#ends.questions.applyTurn(before, turn, moment);
     let run = this.#usedBy(before, turn).reduce(
       (each, index) => notes.removeSignal(each, index),
       marked,
@@ -94,7 +96,7 @@ export class RunTurns {
     }
     if (next !== "hold") output.discardOpen(run);
     // The worker reports the signals that a run drops at its end.
-    const { signals } = this.pendingSignals(
+    const { signals, questions } = this.pendingSignals(
       run,
       next === "hold" || next === "done" ? seen : Infinity,
       moment,
@@ -106,7 +108,13 @@ export class RunTurns {
       run = this.#continued(run, turn, wakes);
       if (run !== before) runs.put(run);
     }
-    return { kind: "inbox", atMs: moment.timestamp, sent: run.sent, signals };
+    return {
+      kind: "inbox",
+      atMs: moment.timestamp,
+      sent: run.sent,
+      signals,
+      ...(questions && { questions }),
+    };
   }
 
   /** Fails a waiting run whose former worker has found a mistake in its code. */
@@ -145,7 +153,7 @@ export class RunTurns {
     const signals = this.#tables.notes
       .signals(run, from)
       .map((each) => without(without(each, "start"), "startsNextRun"));
-    return { atMs: timestamp, sent: run.sent, signals };
+    return { atMs: timestamp, sent: run.sent, ...signalsForWorker(this.#tables, run, signals) };
   }
 
   /** One `cancel` event answers all requests, even if the one that it names has been replaced. */
@@ -188,7 +196,7 @@ export class RunTurns {
     const used = new Set(turn.used);
     const left = notes
       .signals(run)
-      .filter(({ type, index }) => type === "signal" && !used.has(index));
+      .filter((signal) => isFromUser(signal) && !used.has(signal.index));
     const { name, start } = left.find((signal) => signal.start !== undefined) ?? {};
     if (start === undefined) return { turn };
     if (run.mustConsume && left.length === run.signalsCount) {
@@ -259,7 +267,7 @@ export class RunTurns {
   #restarted(run: RunRow, version: number): RunRow {
     const { notes, output } = this.#tables;
     output.endHistory(run);
-    const kept = notes.signals(run).filter(({ type }) => type === "signal" || type === "cancel");
+    const kept = notes.signals(run).filter((each) => isFromUser(each) || each.type === "cancel");
     return {
       ...notes.replaceSignals(run, kept),
       state: "running",

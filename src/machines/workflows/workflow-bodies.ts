@@ -18,11 +18,13 @@
  *                      JSON
  *     turn             text tag, f64 number, f64 epoch, f64 signals seen, u8 next,
  *                      u8 flags (1 final, 2 has running steps, 4 has handled children,
- *                      8 has output; from feature level 4 on: 16 needs rules 3, 32 has attempts),
+ *                      8 has output; from feature level 4 on: 16 needs rules 3, 32 has attempts,
+ *                      128 has replies),
  *                      u32 version, f64 until, u16 used signals, each f64 index,
  *                      u16 records, each u32 bytes and record, [u16 bytes, running steps],
  *                      [u16 children, each text workflow and text id],
- *                      [output (see output-operation.ts)], [u32 bytes, attempts], JSON
+ *                      [output (see output-operation.ts)], [u32 bytes, attempts],
+ *                      [u32 bytes, replies], JSON
  *     fail             text tag, f64 number, JSON
  *     receipt          text receipt, u16 slot, u8 action, f64 until
  *
@@ -48,6 +50,7 @@ const turnHandled = 4;
 const turnOutput = 8;
 const turnRules3 = 16;
 const turnAttempts = 32;
+const turnReplies = 128;
 const startCreates = 1;
 const startTimed = 2;
 const startGrouped = 4;
@@ -95,6 +98,8 @@ export interface RunTurn {
   /** The failed children whose errors the code has received. */
   readonly handled: readonly RunName[];
   readonly output: SentOutput | undefined;
+  /** The lines of `question-replies.ts`, or empty. */
+  readonly replies: string;
 }
 
 export interface StartingSignal<Signal = NewSignal> {
@@ -264,6 +269,7 @@ export function writeRunTurn(writer: OperationWriter, held: HeldTurn): void {
     (turn.isFinal ? turnFinal : 0) |
       (turn.needsRules3 ? turnRules3 : 0) |
       (turn.attempts === undefined ? 0 : turnAttempts) |
+      (turn.replies === "" ? 0 : turnReplies) |
       (turn.running === "" ? 0 : turnRunning) |
       (turn.handled.length === 0 ? 0 : turnHandled) |
       (turn.output === undefined ? 0 : turnOutput),
@@ -287,6 +293,10 @@ export function writeRunTurn(writer: OperationWriter, held: HeldTurn): void {
   if (turn.attempts !== undefined) {
     writer.u32(Buffer.byteLength(turn.attempts));
     writeJson(writer, turn.attempts);
+  }
+  if (turn.replies !== "") {
+    writer.u32(Buffer.byteLength(turn.replies));
+    writer.bytesOf(Buffer.from(turn.replies));
   }
   writeJson(writer, turn.data);
 }
@@ -317,6 +327,7 @@ export function readRunTurn(operation: OperationReader): HeldTurn {
       output: (flags & turnOutput) === 0 ? undefined : readOutput(operation),
       attempts:
         (flags & turnAttempts) === 0 ? undefined : operation.bytes(operation.u32()).toString(),
+      replies: (flags & turnReplies) === 0 ? "" : operation.bytes(operation.u32()).toString(),
       data: json(operation),
     },
   };

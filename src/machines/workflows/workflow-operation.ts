@@ -17,6 +17,7 @@ import { pushOperation } from "../queues/push-operation.ts";
 import { type ReplyAddress, replyAddressOf } from "../reply-address.ts";
 import { parseSessionId } from "../sessions/session-id.ts";
 import { carryOperation } from "./carried-parts.ts";
+import { askOperation, checkedQuestion, forgetOperation } from "./questions/ask-operation.ts";
 import { namingRetryOf, namingRetryOperation } from "./retry/retry-operation.ts";
 import { slotOfRun } from "./run-row.ts";
 import { checkedJson, failOperation, turnOperation } from "./run-turn-operation.ts";
@@ -76,6 +77,10 @@ export function workflowOperation(
     }
     case "workflow.carry":
       return carryOperation(asked.request);
+    case "workflow.ask":
+      return askOperation(checkedQuestion(asked.request, must(asked.request.question)));
+    case "workflow.forget":
+      return forgetOperation(asked.request);
     case "workflow.fail":
       return failOperation(asked.request);
     case "workflow.delete": {
@@ -94,6 +99,7 @@ export function workflowOperation(
       throw new TrubaError("NOTSUPPORTED", "workflow.emit is one operation for each partition");
     case "workflow.get":
     case "workflow.result":
+    case "workflow.answer":
     case "workflow.events":
     case "workflow.list":
     case "workflow.history":
@@ -111,13 +117,14 @@ export function workflowOperation(
 /** `outcome` must come from an operation of this verb, and must not be an error. */
 export function workflowResponse(verb: WorkflowVerb, outcome: Outcome): ResponseOf<WorkflowVerb> {
   if (outcome.kind === "inbox") {
-    const { atMs, sent, signals } = outcome;
-    return { atMs, sent, ...present({ signals }) };
+    const { atMs, sent, signals, questions } = outcome;
+    return { atMs, sent, ...present({ signals, questions }) };
   }
+  if ("response" in outcome) return outcome.response as ResponseOf<"workflow.ask">;
   if (outcome.kind === "pushed") return { task: outcome.task };
   if (outcome.kind === "count") {
     const hasChanged = outcome.count > 0;
-    if (verb === "workflow.remove") return { removed: hasChanged };
+    if (verb === "workflow.remove" || verb === "workflow.forget") return { removed: hasChanged };
     if (verb === "workflow.delete") return { deleted: hasChanged };
     if (verb === "workflow.emit" || verb === "workflow.carry") return { count: outcome.count };
     if (verb === "workflow.checktask") return { pending: hasChanged };

@@ -19,6 +19,8 @@ import type { SessionRow } from "../sessions/session-row.ts";
 import type { SessionMachine } from "../sessions/sessions.ts";
 import { CarriedParts, readCarriedPart } from "./carried-parts.ts";
 import { readOutput } from "./output-operation.ts";
+import { readQuestion, readQuestionName } from "./questions/ask-operation.ts";
+import { QuestionRows } from "./questions/question-rows.ts";
 import { Receipts } from "./receipts.ts";
 import { readRetryOnly } from "./retry/retry-operation.ts";
 import { checkTasks } from "./run-calls.ts";
@@ -52,6 +54,7 @@ export class WorkflowMachine implements TimedMachine, RunLayer {
   readonly reads: RunReads;
   readonly receipts: Receipts;
   readonly events: RunEvents;
+  readonly questions: QuestionRows;
   readonly #tables: RunTables;
   readonly #life: RunLifecycle;
 
@@ -67,6 +70,7 @@ export class WorkflowMachine implements TimedMachine, RunLayer {
     const notes = new RunNotes(state, sessions.errors);
     const output = new RunOutput(state, workflows, () => sessions.context.level());
     this.events = new RunEvents(state.undo);
+    this.questions = new QuestionRows(state);
     this.#tables = {
       sessions,
       workflows,
@@ -77,6 +81,7 @@ export class WorkflowMachine implements TimedMachine, RunLayer {
       output,
       carried: new CarriedParts(state),
       events: this.events,
+      questions: this.questions,
     };
     this.#life = new RunLifecycle(this.#tables, life);
     this.reads = new RunReads(this.#tables, this.#life.turns);
@@ -143,6 +148,10 @@ export class WorkflowMachine implements TimedMachine, RunLayer {
         return this.#life.ends.deleteWorkflow(readName(operation), moment);
       case operationCodes.workflowSignalOrStart:
         return this.#life.signalOrStart(readStartingSignal(operation, moment), moment);
+      case operationCodes.workflowAsk:
+        return this.#life.ends.questions.ask(readQuestion(operation), moment);
+      case operationCodes.workflowForget:
+        return this.#life.ends.questions.forget(readQuestionName(operation));
       case operationCodes.workflowFail: {
         const failure = readLateFailure(operation);
         const session = this.#sessionOf(failure);
@@ -174,6 +183,7 @@ export class WorkflowMachine implements TimedMachine, RunLayer {
     this.#tables.runs.each((address) => this.#index(address, "enter"));
     this.#tables.notes.loaded();
     this.receipts.loaded();
+    this.questions.loaded();
   }
 
   rowSlots(): TableSlots[] {
@@ -187,6 +197,7 @@ export class WorkflowMachine implements TimedMachine, RunLayer {
       ofParts,
       ...output.slots(),
       this.receipts.slots(),
+      this.questions.slots(),
     ];
   }
 
@@ -205,12 +216,19 @@ export class WorkflowMachine implements TimedMachine, RunLayer {
 
   nextDue(): number {
     const { expiries, deadlines } = this.#tables.index;
-    return Math.min(expiries.first(), deadlines.first(), this.receipts.nextDue());
+    return Math.min(
+      expiries.first(),
+      deadlines.first(),
+      this.receipts.nextDue(),
+      this.questions.nextDue(),
+    );
   }
 
   handleDue(moment: Moment, maxRows: number): number {
     const { runs, index } = this.#tables;
     let rows = this.receipts.handleDue(moment, maxRows);
+    while (rows < maxRows && this.questions.nextDue() <= moment.timestamp)
+      rows += this.#life.ends.questions.handleDue(moment);
     const { cancels } = this.#life;
     while (rows < maxRows && index.deadlines.first() <= moment.timestamp) {
       const { searchedCount } = cancels;

@@ -47,6 +47,7 @@ import { Backpressure } from "./backpressure.ts";
 import type { PartitionRoute } from "../routing/route.ts";
 import { Sweep } from "./sweep.ts";
 import { WorkDispatcher } from "./work-dispatcher.ts";
+import { ask } from "./workflow-ask.ts";
 import { deleteWorkflow } from "./workflow-deletion.ts";
 import { emit } from "./workflow-emit.ts";
 import { Watches } from "./watches.ts";
@@ -190,6 +191,7 @@ export class Requests {
       }
     if (asked.verb === "queue.task") return this.watches.task(asked.request, signal);
     if (asked.verb === "workflow.result") return this.watches.result(asked.request, signal);
+    if (asked.verb === "workflow.answer") return this.watches.answer(asked.request, signal);
     if (asked.verb === "workflow.events") return this.watches.output(asked.request, signal);
     if (asked.verb === "queue.deaths") return this.watches.deaths(asked.request, signal);
     if (asked.verb === "queue.events") return this.watches.events(asked.request, signal);
@@ -308,7 +310,7 @@ export class Requests {
 
   /**
    * Submits a write or a take. The outcome goes to `sink`, immediately if it is a rejection.
-   * Returns a cancel function for a take that waits. Throws TrubaError for a bad request.
+   * Returns a cancel function for a request that waits. Throws TrubaError for a bad request.
    */
   submit(
     verb: Verb,
@@ -321,6 +323,13 @@ export class Requests {
     if (asked.verb === "queue.pop") return this.takes.pop(asked.request, context.owner, sink, tag);
     if (asked.verb === "session.take")
       return this.takes.take(asked.request, context.owner, sink, tag);
+    if (asked.verb === "workflow.ask")
+      return ask(asked.request, {
+        requestId: requestIdOf(context),
+        random: this.#node.random,
+        routeOf: (slot) => this.routeOf(slot),
+        settle: (outcome) => sink.settle(tag, outcome),
+      });
     if (asked.verb === "workflow.emit") {
       void emit(asked.request, (slot) => this.routeOf(slot)).then((outcome) =>
         sink.settle(tag, outcome),

@@ -6,6 +6,8 @@ import type { RunName } from "../../machines/workflows/run-errors.ts";
 import { outputSubject } from "../../partition/watchers.ts";
 import { slotOfName } from "../../slots/slots.ts";
 import { checkedCount } from "../../protocol/checked-count.ts";
+import { isAwaited } from "../../protocol/question-replies.ts";
+import { canonicalRequestId } from "../../protocol/request-id-spelling.ts";
 import { checkedRequest } from "../../protocol/verbs/request-check.ts";
 import { type RequestOf, type ResponseOf, needsWorker } from "../../protocol/verbs/requests.ts";
 import { isOpenRun } from "../../protocol/verbs/workflow-verbs.ts";
@@ -15,6 +17,7 @@ import type { PartitionRoute } from "../routing/route.ts";
 import type { ItemsSink, TakeSubscription } from "./work-dispatcher.ts";
 
 type RunResult = ResponseOf<"workflow.result">;
+type Answer = ResponseOf<"workflow.answer">;
 type OutputPage = ResponseOf<"workflow.events">;
 type Page = ResponseOf<"queue.events">;
 
@@ -50,6 +53,27 @@ export class Watches {
       do result = await this.result({ ...run, waitMs: limits.waitMaxMs }, signal);
       while (isOpenRun(result.state));
       return result;
+    });
+  }
+
+  answer(request: RequestOf<"workflow.answer">, signal?: AbortSignal): Promise<Answer> {
+    const { workflow, id, question, waitMs } = checkedRequest("workflow.answer", request);
+    const query = { workflow, id, question: canonicalRequestId(question) };
+    return this.#routeOf(id).query("answer", query, { waitMs, signal });
+  }
+
+  /** Like {@link subscribeToResult}, for a question. */
+  subscribeToAnswer(
+    request: RequestOf<"workflow.answer">,
+    credit: number,
+    sink: ItemsSink<Answer>,
+  ): TakeSubscription {
+    checkedRequest("workflow.answer", request);
+    return subscribeOnce(credit, sink, async (signal) => {
+      let answer: Answer;
+      do answer = await this.answer({ ...request, waitMs: limits.waitMaxMs }, signal);
+      while (isAwaited(answer));
+      return answer;
     });
   }
 

@@ -9,11 +9,14 @@ import { markDamaged } from "../../machines/damaged-items.ts";
 import { errorOf } from "../../machines/outcome.ts";
 import { recordKey } from "../../machines/records/record-request.ts";
 import { readSchedules } from "../../machines/schedules/schedule-read.ts";
+import type { AnswerQuery } from "../../machines/workflows/questions/question-reads.ts";
+import { namesOfQuestion } from "../../machines/workflows/questions/question-rows.ts";
 import type { AwaitedRun } from "../../machines/workflows/run-reads.ts";
 import type { Partition } from "../../partition/partition.ts";
 import { outputSubject, subjectOfRun } from "../../partition/watchers.ts";
 import { type WorkSource, missingIn } from "../../partition/work-view.ts";
 import { queueDeletedText } from "../../protocol/matched-texts.ts";
+import { isAwaited } from "../../protocol/question-replies.ts";
 import type { SessionInfo } from "../../protocol/results/session-results.ts";
 import {
   type AnyRequest,
@@ -131,6 +134,21 @@ export const queries = {
       subject: subjectOfRun(request),
       read: ({ stack }) => stack.workflows.reads.result(request, awaited),
       isAnswer: ({ state }) => !isOpenRun(state),
+    });
+  },
+
+  /** Waits until a question is neither pending nor being answered. */
+  answer(
+    partition: Partition,
+    query: AnswerQuery,
+    until: Until,
+  ): Promise<ResponseOf<"workflow.answer">> {
+    mustSupport(partition, "workflow.answer");
+    return until({
+      subject: namesOfQuestion(query),
+      read: ({ stack }) => stack.workflows.reads.answer(query),
+      endsOnTime: true,
+      isAnswer: (answer) => !isAwaited(answer),
     });
   },
 

@@ -72,6 +72,18 @@ export type RunningStep = {
   readonly startedAtMs: number;
 };
 
+/** A question that has no answer yet. */
+export type OpenQuestion = {
+  /** Its request id. */
+  readonly question: string;
+  /** Its name. */
+  readonly name: string;
+  /** It waits for `ctx.answer`, the function is at work, or a stop or failure has ended that. */
+  readonly state: "pending" | "taken" | "interrupted";
+  /** When a pending question is withdrawn, in ms since 1970. */
+  readonly untilMs?: number;
+};
+
 /** A call that a cancel waits for. */
 export type AwaitedCall = {
   /** The workflow of the run that made the call. */
@@ -131,6 +143,8 @@ export type WorkflowSettings = {
 export interface RunFields extends RunInfo {
   /** The signals that it has not consumed yet, and when each was sent, in ms since 1970. */
   readonly signals: readonly { readonly name: string; readonly atMs: number }[];
+  /** The questions that it has not answered yet, if any. The others are in `steps`. */
+  readonly questions?: readonly OpenQuestion[];
   /** The number of signals that a finished run has not consumed. */
   readonly droppedSignals?: number;
   /** The number of its last event, if it has one. */

@@ -22,7 +22,7 @@ import { pushErrors, pushOptions } from "./queue-verbs.ts";
 import { checkKindName, checkTag } from "../text-formats.ts";
 import { defineVerbs } from "./verb-facts.ts";
 import { callTypes } from "../workflow-history.ts";
-import { checkRunId, checkedLabel } from "../workflow-names.ts";
+import { checkQuestionId, checkRunId, checkedLabel } from "../workflow-names.ts";
 
 /** A state is stored as its index in this list, so the order must not change. */
 export const runStates = ["running", "waiting", "blocked", "failed", "done", "cancelled"] as const;
@@ -52,6 +52,7 @@ export const runSignalTypes = [
   "removed",
   "oversized",
   "task",
+  "question",
 ] as const;
 
 /** The data of the entry `cancelled`, if going back has cancelled the child to replace it. */
@@ -78,12 +79,13 @@ const session = name("session", "id of the run's session", {
 const input = json("input of the run, as JSON", { example: '{"sku":"pear"}' });
 const output = json("the result, as JSON").optional();
 const records = list(bytes("a record"), "the run's history");
-const error = object({
+const errorFields = {
   name: text("name of the error"),
   message: text("error message, including its causes"),
   code: text("error code").optional(),
   stack: stack.optional(),
-}).optional();
+};
+const error = object(errorFields).optional();
 const restarts = count("number of times that the run has restarted");
 const waitMs = duration("maximum time to wait (default: 0)", { max: limits.waitMaxMs }).option(
   "WAIT",
@@ -103,24 +105,49 @@ const outputEvent = {
   data: json("the emitted value, as JSON").optional(),
 };
 
+const question = text("id of the question", {
+  format: checkQuestionId,
+  example: "add-1",
+});
+const questionName = text("name of the question", {
+  format: (field, label) => checkedLabel(field, label, limits.callNameMaxBytes),
+  example: "add",
+});
+const withdrawnAt = moment("when a question is withdrawn unless the run has taken it").optional();
+const answer = {
+  question,
+  state: choice(
+    ["pending", "taken", "answered", "rejected", "interrupted", "abandoned"],
+    "state of the question; the last two leave its effect unknown, and only a retry of the run can still answer an interrupted one",
+  ),
+  output: json("the answer, as JSON").optional(),
+  error: object({
+    ...errorFields,
+    hasNumericCode: flag("present if the code was a number").optional(),
+    traitsJson: text("its class and its small members, as JSON text").optional(),
+  }).optional(),
+};
+
+const pendingSignal = object({
+  index: count("position among the run's signals"),
+  type: choice(
+    runSignalTypes,
+    "a signal, a cancellation request, the way in which a child run ended, a task's reply, or a question",
+  ),
+  name: text("name of the signal, id of the child run, or call of the task"),
+  atMs: moment("when the signal was sent"),
+  data: json(
+    "value of the signal, result or error of the child run, reply of the task, or grace of the cancel, as JSON",
+  ).optional(),
+  question: question.optional(),
+  untilMs: withdrawnAt,
+});
+
 const pendingSignals = {
   atMs: moment("log time of this response"),
   sent: count("number of signals sent so far, which is also the index of the next one"),
-  signals: list(
-    object({
-      index: count("position among the run's signals"),
-      type: choice(
-        runSignalTypes,
-        "a signal, a cancellation request, the way in which a child run ended, or a task's reply",
-      ),
-      name: text("name of the signal, id of the child run, or call of the task"),
-      atMs: moment("when the signal was sent"),
-      data: json(
-        "value of the signal, result or error of the child run, reply of the task, or grace of the cancel, as JSON",
-      ).optional(),
-    }),
-    "signals that the run has not consumed yet",
-  ),
+  signals: list(pendingSignal, "signals that the run has not consumed yet"),
+  questions: list(pendingSignal, "questions that the run has not taken yet").optional(),
 };
 
 const attemptCounts = json(
@@ -300,6 +327,11 @@ export const workflowDefaults: WorkflowSettings = {
   silenceMs: limits.silenceDefaultMs,
 };
 
+/** Whether a pending signal counts towards the run's limits, and stays over a restart or retry. */
+export function isFromUser({ type }: Pick<RunSignal, "type">): boolean {
+  return type === "signal" || type === "question";
+}
+
 /** Whether a run in this state continues without intervention. */
 export function isOpenRun(runState: RunState): boolean {
   return runState === "running" || runState === "waiting" || runState === "blocked";
@@ -379,6 +411,50 @@ export const workflowVerbs = defineVerbs(common, {
     },
     errors: ["NORUN", "NOWORKFLOW", "RUNSTATE", "TOOMANY", "BADJSON", "TOOLARGE"],
   },
+  "workflow.ask": {
+    kind: "admin",
+    since: "0.7.0",
+    traits: { partition: "id", effect: "informs", waits: true, traced: false, level: 4 },
+    help: "Ask a run a question, and wait for its answer. A repeat with the same request id gets the same outcome.",
+    request: {
+      ...named,
+      name: questionName,
+      data: json("value of the question, as JSON", { example: '{"sku":"pear"}' }).option("DATA"),
+      timeoutMs: duration(
+        "withdraw the question unless the run takes it in this time (default: 50 s)",
+        {
+          min: 1,
+          max: limits.delayMaxMs,
+        },
+      ).option("TIMEOUT"),
+      waitMs: waitMs.with({
+        help: "maximum time to wait; with 0, only the question's id is returned (default: 60 s)",
+      }),
+      question: question.option(
+        "QUESTION",
+        "id of the question (default: the request id, or a new UUID)",
+      ),
+    },
+    response: { ...answer, state: answer.state.optional() },
+    errors: ["NORUN", "RUNSTATE", "TOOMANY", "BADJSON", "TOOLARGE"],
+  },
+  "workflow.answer": {
+    kind: "read",
+    since: "0.7.0",
+    traits: { partition: "id", effect: "none", waits: true, traced: false, level: 4 },
+    help: "Show the answer to an earlier question. With WAIT, block while it is pending or taken.",
+    request: { ...named, question, waitMs },
+    response: answer,
+    errors: ["NOQUESTION", "RUNSTATE", "REQUESTDONE"],
+  },
+  "workflow.forget": {
+    kind: "admin",
+    since: "0.7.0",
+    traits: { partition: "id", effect: "drains", waits: false, traced: false, level: 4 },
+    help: "Free the outcome of a question before it expires. Its id then stands for a new question.",
+    request: { ...named, question },
+    response: { removed: flag("false if the question is unknown, or may still be answered") },
+  },
   "workflow.get": {
     kind: "read",
     traits: { partition: "id", effect: "none", waits: false, traced: false, level: 2 },
@@ -396,6 +472,15 @@ export const workflowVerbs = defineVerbs(common, {
         object({ name: text("name of the signal"), atMs: moment("when the signal was sent") }),
         "signals that the run has not consumed yet",
       ),
+      questions: list(
+        object({
+          question,
+          name: questionName,
+          state: choice(["pending", "taken", "interrupted"], "state of the question"),
+          untilMs: withdrawnAt,
+        }),
+        "questions that the run has not answered yet",
+      ).optional(),
       droppedSignals: count("number of signals that a finished run has not consumed").optional(),
       lastEvent,
       cancelWaitsFor: list(
@@ -601,6 +686,10 @@ export const workflowVerbs = defineVerbs(common, {
       output: json(
         "events to add, as JSON: [number of those before them in this delivery, [type, call, attempt, value], …]",
       ).featureOption("runEvents", "OUTPUT"),
+      replies: text(
+        "replies to questions, one on each line: answered, rejected, interrupted or withdrawn, the question's id, and the JSON of its answer or error",
+        { example: "answered add-1 7" },
+      ).featureOption("questions", "REPLIES"),
       rules: count(
         "the rules that these records rely on; only workers that announce them get the run",
         { min: 3, max: 3, example: 3 },

@@ -122,7 +122,7 @@ export async function doRequest(
   const response = await requests.call(verb, request, {
     owner: detached,
     requestId: call.requestId,
-    signal: "waitMs" in request ? call.signal : undefined,
+    signal: "waitMs" in request || verb === "workflow.ask" ? call.signal : undefined,
     consistency: consistencyOf(call),
   });
   const answer = jsonAnswer(response, statusOf(response));

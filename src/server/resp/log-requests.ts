@@ -62,7 +62,7 @@ export class LogRequests {
       if (request.holdsWrites === true) this.#client.order.readDone(request.scope);
       render(outcome);
     };
-    if (request.waits) this.#waitInTurn(request, answer);
+    if (request.waits) this.#waitInTurn(request, requestId, answer);
     else {
       if (request.holdsWrites === true) this.#client.order.blockWrites(request.scope);
       const tag = queue.expect(answer);
@@ -96,12 +96,12 @@ export class LogRequests {
     return this.#answersBytes + answerMaxBytes <= limits.answerMaxBytes;
   }
 
-  #waitInTurn(request: PreparedRequest, answer: Render): void {
+  #waitInTurn(request: PreparedRequest, requestId: string | undefined, answer: Render): void {
     this.#client.order.blockWrites(request.scope);
     this.#client.queue.expectInTurn((tag) => {
       if (request.holdsWrites !== true) this.#client.order.readDone(request.scope);
       // Do not take work for a closed connection.
-      if (!this.#client.closed) this.#begin(request, undefined, tag);
+      if (!this.#client.closed) this.#begin(request, requestId, tag);
     }, answer);
   }
 

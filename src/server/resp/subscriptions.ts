@@ -4,7 +4,7 @@
  *     >3 truba.tasks    <id> <array of tasks>
  *     >3 truba.sessions <id> <array of sessions>
  *     >3 truba.events   <id> <array of QUEUE.EVENTS replies>
- *     >3 truba.result   <id> <array of at most one WORKFLOW.RESULT reply>    only once
+ *     >3 truba.result   <id> <array of at most one result or answer>         only once
  *     >3 truba.deaths   <id> <array of one map with the queue's name>        only once
  *     >3 truba.output   <id> <array of WORKFLOW.EVENTS replies>
  *     >3 truba.document <id> <event>            a map: see protocol/verbs/document-fields.ts

@@ -166,6 +166,13 @@ function logCommand(
       waits: alwaysWaits || (isTake && hasWait),
       holdsWrites: isSweep || (alwaysWaits && !hasWait),
       answerMaxBytes: delivers ? Math.min(count * limits.valueMaxBytes, answerMaxBytes) : 0,
+      // The wait for an answer is a read, which holds no work for the connection.
+      ...(verb === "workflow.ask" &&
+        request["waitMs"] !== 0 && {
+          waits: true,
+          onlyReads: true,
+          answerMaxBytes: limits.valueMaxBytes,
+        }),
       begin: (requestId, sink, tag) =>
         requests.submit(
           verb,

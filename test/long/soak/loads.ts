@@ -166,6 +166,7 @@ async function workflows({ truba, db, tag, onError }: LoadContext): Promise<Lane
         Promise.race([inner.waitFor("reply"), inner.waitFor("never")]),
       );
     }
+    if (context.id.endsWith("1")) await context.answer("echo", (value) => value);
     return copy.slice(0, 100);
   });
   return {
@@ -175,6 +176,7 @@ async function workflows({ truba, db, tag, onError }: LoadContext): Promise<Lane
       await (id.endsWith("0")
         ? runs.signal(id, "reply", true, { start: input })
         : runs.start(input, { id, timeout: "1h", group: nameOf(tag) }));
+      if (id.endsWith("1")) assert.equal(await runs.ask(id, "echo", id), id);
       assert.equal(await runs.result(id), input.slice(0, 100));
     },
     stop: () =>

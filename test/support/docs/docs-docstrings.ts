@@ -11,7 +11,7 @@ const onlyCompiled = [
   // They need PostgreSQL, a fixed port or another node.
   /\b(client|newToken|listening)\b|\.listen\(|\.evict\(/,
   // They wait for something outside the example, or never return.
-  /for await|\.result\(|SIGTERM|^await ctx\.sleep|ctx\.restart|throw /,
+  /for await|\.(result|ask)\(|SIGTERM|^await ctx\.sleep|ctx\.restart|throw /,
 ];
 
 /** One program for each example. Inherited methods count once. */

@@ -71,6 +71,7 @@ export async function openScene() {
     /** Runs `code` as the workflow of an approved order, to its end. */
     async inWorkflow(code: (ctx: OrderContext) => Promise<unknown>): Promise<void> {
       await orders.signal("order-7", "approved", { by: "ann" });
+      orders.ask("order-7", "status").catch(() => {});
       orders.work(code);
       emails.work(() => "sent");
       db.workflows(shipment).work(async () => "parcel");

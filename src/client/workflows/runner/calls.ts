@@ -74,13 +74,20 @@ export interface TaskAsk extends Encodes<Uint8Array>, Retries, StopRules {
 }
 
 export interface WaitAsk {
-  readonly type: "sleep" | "waitFor";
+  readonly type: "sleep" | "waitFor" | "question";
   /** The deadline of a wait that begins now. Infinity = none. */
   readonly deadline: (nowMs: number) => number;
   /** Empty for a sleep. */
   readonly signals: readonly string[];
   /** The code gets the signal's name with its value. */
   readonly isList: boolean;
+}
+
+/** The function of `ctx.answer` has ended (answers.ts). */
+export interface AnswerAsk {
+  readonly type: "answer";
+  readonly question: string;
+  readonly outcome: { readonly encoded: Promise<string | undefined> } | { readonly error: unknown };
 }
 
 export interface ChildAsk extends Encodes<RequestOf<"workflow.start">> {
@@ -117,6 +124,7 @@ export type Ask = { readonly name: string } & (
   | AtomicAsk
   | TaskAsk
   | WaitAsk
+  | AnswerAsk
   | ChildAsk
   | ChildUndoAsk
   | ScopeAsk
@@ -271,7 +279,7 @@ export function callText(call: CallName): string {
   return type === "sleep" ? labelOfCall(call) : `${type} "${labelOfCall(call)}"`;
 }
 
-function checkedName(of: string, name: unknown): string {
+export function checkedName(of: string, name: unknown): string {
   return checkedLabel(`the name of ${of}`, name, limits.callNameMaxBytes);
 }
 
@@ -307,7 +315,7 @@ function retriesOf(options: StepOptions<unknown>, of: string, random: Random): R
   return { maxAttempts: attempts, backoff: Backoff.of(random, backoff), timeoutMs };
 }
 
-function deadlineOf(until: Duration | Date, name: string): WaitAsk["deadline"] {
+export function deadlineOf(until: Duration | Date, name: string): WaitAsk["deadline"] {
   if (isDate(until)) {
     const atMs = until.getTime();
     if (Number.isNaN(atMs)) throw new TrubaError("BADVALUE", `${name} is an invalid Date`);

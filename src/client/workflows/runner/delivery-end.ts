@@ -22,6 +22,7 @@ import { refusalOf } from "../../group.ts";
 import type { HeldSession } from "../../sessions/held-session.ts";
 import type { SessionKeeper } from "../../sessions/session-keeper.ts";
 import { Unstored } from "../../sessions/next-operation.ts";
+import { isStopped } from "./answers.ts";
 import { callText } from "./calls.ts";
 import type { WorkflowFunction } from "../context.ts";
 import type { WorkflowDefinition } from "../definition.ts";
@@ -118,6 +119,7 @@ export class DeliveryEnd {
     // The node still counts signals if it has kept them, to restart the run for one of them.
     if (next === "done" && turns.seen === 0) this.#warnOfDroppedSignals();
     if (next === "restart") this.#warnOfDroppedUndos();
+    this.#reportAbandoned();
     const { scopes, undos, order } = replay;
     if (scopes.isUsed && undos.owed.length + setAsideWithin(order, scopes.undone).length > 0)
       this.#reportOwedUndos();
@@ -292,6 +294,15 @@ export class DeliveryEnd {
     const { host, id } = this.#parts;
     const text = this.#withLeftovers("the run has gone on after an incomplete stop", "manual");
     host.report(new Error(text), id);
+  }
+
+  #reportAbandoned(): void {
+    const { host, id, replay } = this.#parts;
+    for (const { name, scope } of replay.answers.taken.values()) {
+      if (isStopped(scope)) continue;
+      const text = `the code has returned or restarted while it was answering "${name}", so that caller gets no answer; await ctx.answer first, and pass it several names or a timeout instead of racing it`;
+      return host.report(new Error(text), id);
+    }
   }
 
   #warnOfDroppedUndos(): void {

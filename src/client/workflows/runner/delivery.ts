@@ -250,6 +250,8 @@ export class RunDelivery {
   async #advance(): Promise<boolean> {
     if (this.#replay.values.unrecorded !== undefined) await this.#history.addValues();
     if (this.#repeats !== undefined && (await this.#repeats.advance())) return true;
+    const { replies } = this.#waits;
+    if (replies !== undefined && (await replies.advance())) return true;
     const ended = this.#steps.takeEnded();
     if (ended !== undefined) {
       await this.#record(ended);

@@ -65,6 +65,7 @@ export class HistoryWriter {
       needsRules3: entry.needsRules3,
       used: more?.used,
       child: more?.child,
+      reply: more?.reply,
       output: more?.output,
     });
     await this.give(entry);

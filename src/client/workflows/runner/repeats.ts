@@ -244,7 +244,10 @@ export class Repeats {
     if (past?.kept === undefined)
       return this.#past.isOnly && call !== undefined && this.#isDisplaced(call);
     // A wait that was still open has had neither an outcome nor a key to pass on.
-    if (callOfKey(key).type === "waitFor" && (past.endedAt ?? Infinity) > past.kept.place)
+    if (
+      ["waitFor", "question"].includes(callOfKey(key).type) &&
+      (past.endedAt ?? Infinity) > past.kept.place
+    )
       return false;
     const cause = call?.cause ?? past.cause ?? -1;
     return (

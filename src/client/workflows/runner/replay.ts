@@ -22,6 +22,7 @@ import {
   type HistoryEvent,
   keyOfCall,
 } from "../../../protocol/workflow-history.ts";
+import { Answers, type TakenQuestion } from "./answers.ts";
 import { callsWithSentInput, hasInput, type InputAsk } from "./call-inputs.ts";
 import { type Call, CallTree, type Scope, stopperOf } from "./call-tree.ts";
 import { type Ask, callText } from "./calls.ts";
@@ -80,6 +81,7 @@ export class Replay implements ContextHost {
   readonly scopes = new Scopes(this.calls, this.undos, this.failures);
   readonly values: RunValues;
   readonly usage = new HistoryUsage();
+  readonly answers = new Answers();
   readonly renewals = new Renewals();
   /** As of the last event that was applied. */
   readonly order = new HistoryOrder([]);
@@ -411,16 +413,27 @@ export class Replay implements ContextHost {
   }
 
   async #valueOf(call: Call, event: Extract<CallEvent, { event: "done" }>): Promise<unknown> {
-    if (call.type !== "child" && call.type !== "waitFor" && call.type !== "task")
+    if (
+      call.type !== "child" &&
+      call.type !== "waitFor" &&
+      call.type !== "question" &&
+      call.type !== "task"
+    )
       return event.value;
     const { signal: name = "", change = event.rules ? undefined : { computed: true } } = event;
     try {
       if (call.type === "task") return await taskResultOf(call, event, this.parts.checksSchemas);
       const schema =
-        call.type === "child" ? call.definition.result : this.parts.definition.signal(name);
+        call.type === "child"
+          ? call.definition.result
+          : call.type === "question"
+            ? this.parts.definition.question(name).question
+            : this.parts.definition.signal(name);
       if (this.parts.checksSchemas) await schema.check(event.value);
       const output = await acceptedOutput(schema, event.value, change);
       if (call.type === "child") return output;
+      if (event.question !== undefined)
+        return { question: event.question, name, value: output } satisfies TakenQuestion;
       const value = output === undefined ? true : output;
       return call.isList ? { name, value } : value;
     } catch (cause) {
@@ -430,6 +443,7 @@ export class Replay implements ContextHost {
 
   #resolve(call: Call, value: unknown): void {
     this.undos.succeeded(call, value);
+    if (call.type === "answer") this.answers.recorded(call.question);
     // Its branch must not go on with a result that is about to be undone.
     if (stopperOf(call) !== undefined) return call.finishWhileStopped();
     this.calls.close(call);

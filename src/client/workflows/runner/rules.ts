@@ -8,6 +8,7 @@ import { hasTraits } from "../../error-traits.ts";
 /** Whether a worker of version 0.6.0 would continue differently after this event. */
 export function needsRules3(event: HistoryEvent): boolean {
   if (event.settlesLosers || "valuesOf" in event || "items" in event) return true;
+  if ("type" in event && event.type === "question") return true;
   // An older worker would end the run without saying what is not undone.
   if (event.event === "cancel") return true;
   if (event.event === "started") return event.lost !== undefined;

@@ -3,6 +3,7 @@ import { must } from "../../../base/assert.ts";
 import type { Random } from "../../../base/random.ts";
 import { warnOfSurplus } from "../../../base/surplus-arguments.ts";
 import { functionGiven } from "../../options.ts";
+import type { Answers } from "./answers.ts";
 import type { Call, CallTree, Scope, ScopeOutcome } from "./call-tree.ts";
 import {
   type Ask,
@@ -36,6 +37,7 @@ export interface ContextHost {
   };
   readonly calls: CallTree;
   readonly scopes: Scopes;
+  readonly answers: Answers;
   readonly values: RunValues;
   readonly rules: number;
   /** False outside the workflow's code, which also fails the run, and after the code's end. */
@@ -57,6 +59,7 @@ export function contextOf(host: ContextHost, scope: Scope): WorkflowContext {
     guarded(host, scope, () => {
       warnOfSurplus(method, surplus);
       const added = calls.add(namedIn(scope, ask()), scope);
+      if (added.type === "answer") host.answers.made(added);
       host.readInput(added);
       return added.promise;
     });
@@ -80,6 +83,11 @@ export function contextOf(host: ContextHost, scope: Scope): WorkflowContext {
     sleep: (until, ...surplus: unknown[]) => call("ctx.sleep", surplus, () => sleepAsk(until)),
     waitFor: (names: string | readonly string[], options?: WaitOptions, ...surplus: unknown[]) =>
       call("ctx.waitFor", surplus, () => waitAsk(names, options, definition)),
+    answer: (...given: unknown[]) =>
+      guarded(host, scope, () => {
+        const add = (ask: Ask) => call("ctx.answer", [], () => ask);
+        return host.answers.begin({ definition, scope, add }, given);
+      }),
     child: (name, child, ...[input, options, ...surplus]) =>
       call("ctx.child", surplus, () => childAsk(name, child, input, { options, random })),
     task: (

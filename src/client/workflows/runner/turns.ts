@@ -36,6 +36,8 @@ export class Turns {
   readonly signals = new Set<RunSignal>();
   /** Of those, the latest end of each child by its id, and the first reply of each task. */
   readonly ends = new Map<string, RunSignal>();
+  /** Of those, the questions. */
+  readonly questions = new Set<RunSignal>();
   cancelRequest: RunSignal | undefined;
   /** The graces of the cancel. A further cancel may shorten them. */
   cancelGraces: Graces = {};
@@ -78,8 +80,8 @@ export class Turns {
     this.#caller = parts.keeper.caller;
     this.#held = parts.held;
     this.#onFull = parts.onFull;
-    const { atMs, sent, signals }: DeliveredRun = must(run);
-    this.#receive(signals);
+    const { atMs, sent, signals, questions }: DeliveredRun = must(run);
+    this.#receive(signals, questions);
     this.knownAtMs = atMs;
     // This time is the node's, and the worker's estimate may lag behind it.
     this.heldAtMs = atMs - parts.silenceMs / 2;
@@ -101,6 +103,12 @@ export class Turns {
   add(entry: Unwritten): void {
     this.unwritten.add(entry);
     this.#count(entry);
+  }
+
+  /** Adds a reply that needs no record. `used` is its question, if that is still pending. */
+  addReply(reply: string, used?: RunSignal): void {
+    this.unwritten.add({ reply, used });
+    if (used !== undefined) this.#use(used);
   }
 
   /** A result depends on the turn in flight, so closing the database must wait for that turn. */
@@ -164,10 +172,12 @@ export class Turns {
     return this.#keeper.recordStep(() => this.#caller.whileFull(write, this.#onFull, this.#held));
   }
 
-  #receive(signals: readonly RunSignal[]): void {
-    for (const signal of signals) {
+  #receive(signals: readonly RunSignal[], questions: readonly RunSignal[] | undefined): void {
+    const all = questions ? [...signals, ...questions].sort((a, b) => a.index - b.index) : signals;
+    for (const signal of all) {
       this.signals.add(signal);
       if (signal.type === "cancel") this.#receiveCancel(signal);
+      else if (signal.type === "question") this.questions.add(signal);
       else if (signal.type === "task" ? !this.ends.has(signal.name) : signal.type !== "signal")
         this.ends.set(signal.name, signal);
     }
@@ -180,10 +190,15 @@ export class Turns {
     this.#hasSeenCancel = true;
   }
 
-  #count({ record, used }: Unwritten): void {
-    if (used !== undefined) this.signals.delete(used);
+  #use(used: RunSignal): void {
+    this.signals.delete(used);
+    this.questions.delete(used);
     if (used === this.cancelRequest) this.cancelRequest = undefined;
-    if (used !== undefined && this.ends.get(used.name) === used) this.ends.delete(used.name);
+    if (this.ends.get(used.name) === used) this.ends.delete(used.name);
+  }
+
+  #count({ record, used }: Unwritten): void {
+    if (used !== undefined) this.#use(used);
     this.records.push(record);
     this.bytes += record.length;
   }
@@ -215,6 +230,7 @@ export class Turns {
     const { session, epoch } = this.#held;
     const used = entries.flatMap((entry) => entry.used?.index ?? []);
     const records = entries.flatMap((entry) => entry.record ?? []);
+    const replies = entries.filter(({ reply }) => reply !== undefined);
     const namesSteps =
       this.running.length > 0 && end.next === undefined && this.#caller.supports("runningSteps");
     const request = {
@@ -226,6 +242,7 @@ export class Turns {
       ...(output !== undefined && { output }),
       ...(this.unwrittenAttempts !== undefined && { attempts: this.unwrittenAttempts }),
       ...(used.length > 0 && { used: JSON.stringify(used) }),
+      ...(replies.length > 0 && { replies: replies.map(({ reply }) => reply).join("\n") }),
       ...(namesSteps && { running: JSON.stringify(this.running) }),
       ...(handled !== undefined && { handled: JSON.stringify(handled) }),
       ...end,
@@ -260,14 +277,14 @@ export class Turns {
   }
 
   /** The response to a retried request has no signals, so the next turn must fetch them. */
-  #learn({ atMs, sent, signals }: ResponseOf<"workflow.turn">): void {
+  #learn({ atMs, sent, signals, questions }: ResponseOf<"workflow.turn">): void {
     this.#held.noteHeartbeat(this.#caller.channel.serverNowMs());
     this.hasUnfetched = signals === undefined && sent > this.seen;
     if (this.hasUnfetched) {
       this.isStale = true;
       return;
     }
-    this.#receive(signals ?? []);
+    this.#receive(signals ?? [], questions);
     this.seen = sent;
     this.knownAtMs = atMs;
   }

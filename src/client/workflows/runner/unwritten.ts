@@ -15,6 +15,8 @@ export interface Unwritten {
   readonly needsRules3?: boolean | undefined;
   readonly used?: RunSignal | undefined;
   readonly child?: RequestOf<"workflow.start"> | undefined;
+  /** A line for the caller of a question. Even without a record, it counts as one here. */
+  readonly reply?: string | undefined;
   /** An event for the run's readers, as JSON. */
   readonly output?: string | undefined;
 }
@@ -31,7 +33,7 @@ export interface Slice {
 
 /**
  * A write holds at most this many records, and ends with the record that exceeds the byte limit.
- * Its events stay below that limit, which leaves space for the run's name.
+ * Its events and replies stay below that limit, which leaves space for the run's name.
  */
 const writeMaxCount = 256;
 const writeMaxBytes = limits.valueMaxBytes - 1_024;
@@ -45,7 +47,7 @@ export class UnwrittenEntries {
   #writtenEventsCount = 0;
 
   get hasRecords(): boolean {
-    return this.#entries.some(({ record }) => record !== undefined);
+    return this.#entries.some(({ record, reply }) => (record ?? reply) !== undefined);
   }
 
   add(entry: Partial<Unwritten>): void {
@@ -57,9 +59,10 @@ export class UnwrittenEntries {
   next(maxCount = writeMaxCount): Slice {
     let [bytes, outputBytes, recordsCount, count] = [0, 0, 0, 0];
     let events = "";
-    for (const { record, child, output } of this.#entries) {
+    for (const { record, child, output, reply } of this.#entries) {
       if (output !== undefined) outputBytes += Buffer.byteLength(output) + 1;
-      if (record !== undefined) recordsCount++;
+      if (reply !== undefined) outputBytes += Buffer.byteLength(reply) + 1;
+      if ((record ?? reply) !== undefined) recordsCount++;
       if (recordsCount > maxCount || Math.max(bytes, outputBytes) > writeMaxBytes) break;
       if (output !== undefined) events += `,${output}`;
       bytes += (record?.length ?? 0) + (child?.input?.length ?? 0);

@@ -11,7 +11,11 @@ import type {
   StoredRunError,
   TaskReply,
 } from "../../../protocol/workflow-history.ts";
-import { type RunSignal, replacedChild } from "../../../protocol/verbs/workflow-verbs.ts";
+import {
+  type RunSignal,
+  isFromUser,
+  replacedChild,
+} from "../../../protocol/verbs/workflow-verbs.ts";
 import type { Caller } from "../../caller.ts";
 import { notSupported } from "../../older-server.ts";
 import { startOfChild } from "./call-inputs.ts";
@@ -22,6 +26,7 @@ import type { CallOutcome, HistoryWriter } from "./history-writer.ts";
 import { noteLoss } from "./leftovers.ts";
 import { recordedError } from "./recorded-error.ts";
 import type { Replay } from "./replay.ts";
+import { Replies } from "./replies.ts";
 import type { RunKeys } from "./run-keys.ts";
 import { changeBySchema } from "./schema-change.ts";
 import { hasHandlerFinished, outcomeOfReply, replyIn } from "./tasks.ts";
@@ -49,9 +54,17 @@ interface EndedWait {
 
 export class Waits {
   readonly #parts: WaitsParts;
+  #replies: Replies | undefined;
 
   constructor(parts: WaitsParts) {
     this.#parts = parts;
+  }
+
+  /** `undefined` while the run has no open question. */
+  get replies(): Replies | undefined {
+    const { turns, replay } = this.#parts;
+    if (turns.questions.size + replay.answers.taken.size === 0) return undefined;
+    return (this.#replies ??= new Replies(this.#parts));
   }
 
   /** The calls that a deadline or a signal can end now. */
@@ -104,10 +117,11 @@ export class Waits {
       replay.fail(history.space.resultRefusal(call));
       return false;
     }
-    const happened: CallOutcome =
+    const happened: CallOutcome | undefined =
       signal === undefined
         ? { event: call.type === "sleep" ? "done" : "timeout" }
         : await this.#outcomeOf(call, signal);
+    if (happened === undefined) return true;
     const endedAtMs = Math.max(atMs, call.begun?.atMs ?? 0);
     const times = {
       atMs: endedAtMs,
@@ -123,6 +137,8 @@ export class Waits {
       return replay.overrule(notSupported("maps", "ctx.map"));
     if (call.type === "scope" && !caller.supports("scopes"))
       return replay.overrule(notSupported("scopes", "ctx.scope"));
+    if (call.type === "question" && !caller.supports("questions"))
+      return replay.overrule(notSupported("questions", "ctx.answer"));
     // A child that the code has not awaited still starts; other waits are dropped at its end.
     if (call.type === "child" && this.#parts.mayBegin(call)) await this.#beginChild(call);
     if (!("deadline" in call) || replay.end !== undefined) return;
@@ -155,9 +171,10 @@ export class Waits {
       replay.calls.close(call);
   }
 
-  async #outcomeOf(call: Call, signal: RunSignal): Promise<CallOutcome> {
+  async #outcomeOf(call: Call, signal: RunSignal): Promise<CallOutcome | undefined> {
     const { type, name, data: value } = signal;
     if (call.type === "task") return this.#outcomeOfTask(call, replyIn(signal));
+    if (type === "question") return must(this.replies).outcomeOfQuestion(signal);
     const changeBy = (schema: WorkflowValue) =>
       changeBySchema(schema, parsed(value), spaceBeside(value));
     if (call.type === "child" && type === "done") {
@@ -217,8 +234,7 @@ function firstEndedWait(
   for (const signal of signals) {
     // If a signal and a deadline fall in the same millisecond, the signal wins.
     if (signal.atMs > (first?.atMs ?? Infinity)) break;
-    const call =
-      signal.type === "signal" ? waits.find((each) => awaits(each, signal)) : awaiting(signal);
+    const call = isFromUser(signal) ? receiverOf(waits, signal) : awaiting(signal);
     if (call !== undefined) return { call, signal, atMs: signal.atMs };
   }
   return first;
@@ -234,6 +250,10 @@ export function childError({ type, name, data }: RunSignal): RecordedError {
   return recordedError(new TrubaError(code, `child run "${name}" was ${type}`));
 }
 
-function awaits(call: Call, { name }: RunSignal): boolean {
-  return call.type === "waitFor" && call.signals.includes(name);
+function receiverOf(waits: readonly Call[], { type, name }: RunSignal): Call | undefined {
+  const wanted = type === "signal" ? "waitFor" : "question";
+  const first = waits.find((call) => call.type === wanted && call.signals.includes(name));
+  if (first?.type !== "question") return first;
+  // An earlier call of the same name may have lost a race, so that no code awaits it any more.
+  return waits.findLast((call) => call.type === wanted && call.name === first.name);
 }

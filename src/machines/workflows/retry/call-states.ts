@@ -2,7 +2,7 @@
  * The recorded calls of a run, with what its pending signals and its children add to the history.
  */
 import type { RunSignal } from "../../../protocol/verbs/workflow-verbs.ts";
-import { isOpenRun } from "../../../protocol/verbs/workflow-verbs.ts";
+import { isFromUser, isOpenRun } from "../../../protocol/verbs/workflow-verbs.ts";
 import { CallGraph, type GraphCall } from "./call-graph.ts";
 import { hasEffect, type RetryPlan } from "./retry-plan.ts";
 import { childOf, eventsOf } from "../run-calls.ts";
@@ -29,7 +29,7 @@ export class RunCallStates {
     this.graph = graph;
     this.#tables = tables;
     for (const signal of tables.notes.signals(run).toReversed())
-      if (signal.type !== "signal") this.#ends.set(signal.name, signal);
+      if (!isFromUser(signal)) this.#ends.set(signal.name, signal);
   }
 
   stateOf(call: GraphCall): "done" | "failed" | "open" {
@@ -99,6 +99,6 @@ export function endNameOf({
 
 /** A result that did not fit counts too. Its child reports it again, and its task keeps its key. */
 export function isFailure({ type, data }: Pick<RunSignal, "type" | "data">): boolean {
-  if (type !== "task") return type !== "signal" && type !== "cancel" && type !== "done";
+  if (type !== "task") return !isFromUser({ type }) && type !== "cancel" && type !== "done";
   return (JSON.parse(data ?? "{}") as { readonly state?: string }).state !== "done";
 }

@@ -132,7 +132,7 @@ function fateOfRepeated(
   call: GraphCall,
   mayChange: boolean,
 ): Fate {
-  if (call.type === "sleep" || call.type === "waitFor") return { effect: "repeat" };
+  if (["sleep", "waitFor", "question"].includes(call.type)) return { effect: "repeat" };
   const loss = lossOf(states, call);
   if (states.isRenewed(call, plan)) return { effect: "repeat", key: "new", ...loss };
   const hasOwnKey = call.type === "step" || call.type === "task";

@@ -14,6 +14,7 @@ import { storedRefusal } from "../../error-wording.ts";
 import type { ErrorOutcome } from "../../outcome.ts";
 import { type GraphCall, lowest } from "./call-graph.ts";
 import { RunCallStates } from "./call-states.ts";
+import { dependentAnswers } from "./given-answers.ts";
 import { qualifiedLabel } from "../recorded-events.ts";
 import {
   type Obstacle,
@@ -77,6 +78,7 @@ export function checkedPlan(
     if ("kind" in target) return target;
     const plan = planFrom(graph, states, target);
     if ("mode" in plan) return plan;
+    if (plan.obstacle === "answered") return refusalOfOnly(name, states, plan);
     return storedRefusal(
       plan.obstacle === "undoFailed" ? "rewindUndoFailed" : "rewindUndone",
       name.workflow,
@@ -134,12 +136,14 @@ export function failedCallsOf({ notes }: RunTables, states: RunCallStates): Grap
       latest?.event === "error" ? graph.maps.mapOf(key) : [],
     ),
   );
+  const answerOn = dependentAnswers(graph);
   const failed = graph.targets.filter(
     (call) =>
       (states.stateOf(call) === "failed" ||
         (states.stateOf(call) === "open" && maps.has(call.key))) &&
       !call.isDropped &&
       graph.maps.itemOf(call.key) === undefined &&
+      answerOn(call) === undefined &&
       (hasEffect(call) ||
         graph.timeoutOf(call) !== undefined ||
         graph.maps.isIndexed.has(call.key)),
@@ -240,6 +244,13 @@ function refusalOfOnly(
   { obstacle, call }: Obstacle,
 ): ErrorOutcome {
   const label = shortLabel(states, call);
+  if (obstacle === "answered")
+    return storedRefusal(
+      "pastAnswer",
+      workflow,
+      id,
+      labelOfCall(call).slice(0, 2 * limits.callNameMaxBytes),
+    );
   if (obstacle === "running") return storedRefusal("onlyRunning", workflow, id, label);
   if (obstacle === "childInput") return storedRefusal("onlyChildInput", workflow, id, label);
   if (obstacle === "indexed") return storedRefusal("onlyIndexed", workflow, id, label);

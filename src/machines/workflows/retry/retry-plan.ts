@@ -9,6 +9,7 @@
  */
 import { must } from "../../../base/assert.ts";
 import { type CallGraph, type GraphCall, lowest } from "./call-graph.ts";
+import { answerAgainst, dependentAnswers } from "./given-answers.ts";
 
 /** What the node knows beyond the history: the pending signals, and the rows of children. */
 export interface CallStates {
@@ -28,7 +29,14 @@ export interface RetryPlan {
 
 /** Why there is no plan, and the call that shows it. */
 export interface Obstacle {
-  readonly obstacle: "undone" | "undoFailed" | "sharedName" | "running" | "childInput" | "indexed";
+  readonly obstacle:
+    | "undone"
+    | "undoFailed"
+    | "sharedName"
+    | "running"
+    | "childInput"
+    | "indexed"
+    | "answered";
   readonly call: GraphCall;
 }
 
@@ -119,7 +127,9 @@ export function planFrom(
     // A failed child has finished work, which a new run would do again.
     (states.stateOf(call) !== "failed" || call.type === "child") &&
     !(states.isStopped(call) || isUndoneSince(graph, call, cut) || followsUndone(call));
-  return { mode: "from", cut, named: [target], ...split(affected, isKept) };
+  const plan = { mode: "from", cut, named: [target], ...split(affected, isKept) } as const;
+  const answered = answerAgainst(graph, plan.repeated);
+  return answered === undefined ? plan : { obstacle: "answered", call: answered };
 }
 
 /** The places that a plan takes out of the order, and those of them that it keeps. */
@@ -159,8 +169,9 @@ export function hasEffect({ type }: GraphCall): boolean {
  * that has undone work since then needs `from`, and must not hold back the others.
  */
 function namedBy(graph: CallGraph, states: CallStates, given: ReadonlySet<GraphCall>): GraphCall[] {
+  const answerOn = dependentAnswers(graph);
   const implied = graph.targets.filter((call) => {
-    if (states.stateOf(call) !== "failed") return false;
+    if (states.stateOf(call) !== "failed" || answerOn(call) !== undefined) return false;
     const path = [call, ...graph.scopesOf(call)];
     const end = path.findIndex((each) => given.has(each));
     const outerItem = graph.maps.itemOf(path[end]?.key ?? "");
@@ -236,11 +247,12 @@ function firstOutcomeOf(graph: CallGraph, own: ReadonlySet<GraphCall>): number {
 function obstacleToOnly(
   graph: CallGraph,
   states: CallStates,
-  { cut, named }: RetryPlan,
+  { cut, named, repeated }: RetryPlan,
 ): Obstacle | undefined {
   const finished = new Set(named.filter((call) => states.stateOf(call) === "done"));
   const firstChange = lowest([...finished].map(endRankOf));
   const found = {
+    answered: answerAgainst(graph, repeated),
     running: named.find(
       (call) =>
         hasEffect(call) &&

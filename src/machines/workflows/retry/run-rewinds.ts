@@ -4,7 +4,7 @@
  * is until then, so that a cancel can still undo everything.
  */
 import { encodeEvent } from "../../../protocol/workflow-history.ts";
-import { isOpenRun } from "../../../protocol/verbs/workflow-verbs.ts";
+import { isFromUser, isOpenRun } from "../../../protocol/verbs/workflow-verbs.ts";
 import type { Moment } from "../../machine.ts";
 import type { ErrorOutcome } from "../../outcome.ts";
 import type { SessionLifecycle } from "../../sessions/session-lifecycle.ts";
@@ -106,7 +106,7 @@ export class RunRewinds {
     ]);
     // A failed child may have been retried before its parent, and may have expired since.
     const stays = ({ type, name }: NewSignal): boolean =>
-      type === "signal" || !ends.has(name) || (type === "done" && plan?.mode === "only");
+      isFromUser({ type }) || !ends.has(name) || (type === "done" && plan?.mode === "only");
     const pendingSignals = inOrderOfTime([...signals, ...notes.signals(run).filter(stays)]);
     const flags = {
       hasGoneBack: plan === undefined,

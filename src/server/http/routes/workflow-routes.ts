@@ -33,6 +33,11 @@ export function workflowRoutes(requests: Requests): readonly Route[] {
     }),
     runEventsRoute(requests, `${run}/events`),
     route("workflow.signal", `POST ${run}/signal`),
+    route("workflow.ask", `POST ${run}/ask`, "Ask a run a question", {
+      description:
+        "Waits for the answer. The HTTP status is 200 in every state of the question, and 409 if it was withdrawn. A repeat with the same Idempotency-Key gets the same outcome.",
+    }),
+    route("workflow.answer", `GET ${run}/questions/{question}`, "Get the answer to a question"),
     { ...cancel, body: { ...must(cancel.body), ignoredWithout: /"(grace|dry)[\w-]*"\s*:/i } },
     route("workflow.retry", `POST ${run}/retry`),
     route("workflow.dryrun", `POST ${run}/dryrun`),

@@ -333,6 +333,27 @@ export const subscriptionCommands: readonly Command[] = [
   },
   {
     ...subscribe({
+      name: "WORKFLOW.WATCHANSWER",
+      fields: [
+        ...verbs["workflow.answer"].fields.filter(({ name }) => name !== "waitMs"),
+        creditField,
+      ],
+      help: "Like WORKFLOW.WATCH, for a question: the WORKFLOW.ANSWER reply is pushed once it is neither pending nor taken. RESP3 only.",
+      keys: [0, 0, 0],
+      pushes: "truba.result",
+      check: () => Promise.resolve(),
+      begin(parsed, count, { context }, sink) {
+        const run = { workflow: textIn(parsed, "workflow"), id: textIn(parsed, "id") };
+        const request = { ...run, question: textIn(parsed, "question") };
+        return context.node.requests.watches.subscribeToAnswer(request, count, sink);
+      },
+    }),
+    role: "read",
+    since: verbs["workflow.answer"].since,
+    flags: ["readonly", ...facts.flags],
+  },
+  {
+    ...subscribe({
       name: "WORKFLOW.FOLLOW",
       fields: [
         ...verbs["workflow.events"].fields.filter(({ name }) => name !== "waitMs"),
