@@ -17,7 +17,7 @@ export type Preview = DryRun | string;
 
 /** The name with its type, which no other call of the run has. */
 export function labelOf({ type, name }: Pick<RunStep, "type" | "name">): string {
-  return `${type}:${name}`;
+  return `${type === "map" || type === "item" ? "scope" : type}:${name}`;
 }
 
 /** The calls that can be ticked, with the failed ones first. */
@@ -47,12 +47,13 @@ export function callsByName(run: Run): ReadonlyMap<string | undefined, RunStep> 
   ]);
 }
 
-/** The run's own calls that a dry run repeats or resumes. */
+/** The run's own calls that a dry run repeats or resumes. A map stands for those in it. */
 export function repeatedLabels(run: Run, preview: Preview | undefined): string[] {
   if (typeof preview !== "object") return [];
-  return preview.calls
+  const labels = preview.calls
     .filter((call) => isSameRun(call, run) && call.effect !== "keepOrSetAside")
-    .map(labelOf);
+    .map((call) => labelOf(call.map === undefined ? call : { type: "map", name: call.map }));
+  return [...new Set(labels)];
 }
 
 /** Chooses a plain retry if it repeats every failed call, or if it is the only one possible. */
@@ -74,5 +75,7 @@ function currentCalls({ steps = [] }: Run): RunStep[] {
 }
 
 function hasEnded({ type, state }: RunStep): boolean {
+  // A map stands for its failed items.
+  if (type === "map") return state === "failed";
   return type !== "scope" && ["done", "failed", "timeout"].includes(state);
 }

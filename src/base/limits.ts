@@ -208,6 +208,16 @@ export const limits = {
   mapConcurrencyDefault: 20,
   /** Highest number of items that a map can have in progress. */
   mapConcurrencyMax: 1_000,
+  /** The failed items, and the open ones, that `get` shows of each map. `items` lists the others. */
+  mapShownItemsCount: 5,
+  /** Beyond this many calls of one map, `lostUndos` of a run has the map's name instead. */
+  mapLostUndosMaxCount: 100,
+  /** From this many records on, a node keeps a history decoded after it has shown it. */
+  shownHistoryMinCount: 512,
+  /** How long it keeps that after the last read. The console polls at least twice as often. */
+  shownHistoryKeepMs: 60_000,
+  /** Maximum memory of those histories on a node, unless it keeps only one. */
+  shownHistoriesMaxBytes: 50_331_648,
   /** Maximum length of the key of a map's item. */
   mapKeyMaxBytes: 4_096,
   /** An item is named by its map and its key. Beyond this length, the name ends with a digest. */

@@ -60,6 +60,7 @@ function featuresOf({ verb, request }: AnyRequest): [Feature, string][] {
   if (verb === "queue.deaths") used.push(["taskDeaths", "onDead needs"]);
   if (verb === "queue.alter" && request.implementation !== undefined)
     used.push(["gainedPriorities", "adding priorities needs"]);
+  if ("map" in request) used.push(["maps", "maps need"]);
   if (verb === "workflow.delete") used.push(["workflowDeletion", "deleting a workflow needs"]);
   if (verb === "workflow.ask") used.push(["questions", "asking a run needs"]);
   if (verb === "workflow.events") used.push(["runEvents", "the events of a run need"]);

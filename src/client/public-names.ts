@@ -141,12 +141,17 @@ export type {
   RunOptions,
   SeenRun,
   SeenStep,
+  SeenItem,
+  ItemListOptions,
   Signalled,
   Workflows,
 } from "./workflows/workflows.ts";
 export type {
   AwaitedCall,
   OpenQuestion,
+  ItemCounts,
+  ItemInfo,
+  ItemState,
   RetriedCall,
   RunError,
   RunEventSource,

@@ -29,6 +29,7 @@ import { LogClock } from "../partition/log-clock.ts";
 import type { Partition } from "../partition/partition.ts";
 import { SharedReserve } from "../partition/shared-reserve.ts";
 import { RequestIdBudget } from "../partition/request-id-budget.ts";
+import { HistoryCache } from "../machines/workflows/shown/history-cache.ts";
 import { RunCounters } from "../partition/run-counters.ts";
 import { clusterKeyOrder } from "../state/key-order.ts";
 import { ValueFiles } from "../values/files/value-files.ts";
@@ -435,6 +436,7 @@ export class Node {
       logger,
       load: this.load,
       runCounters: this.runCounters,
+      shownHistories: new HistoryCache(clock),
       node: this.identity.nodeId,
       incarnation: this.incarnation,
       kinds: options.kinds,

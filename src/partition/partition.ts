@@ -42,6 +42,7 @@ import type { CheckpointStore } from "../state/checkpoint-store.ts";
 import type { Notice } from "../protocol/notice.ts";
 import { State } from "../state/state.ts";
 import type { AnswerValues } from "../values/answer-values.ts";
+import type { HistoryCache } from "../machines/workflows/shown/history-cache.ts";
 import type { PartitionValues } from "../values/partition-values.ts";
 import { AbsentLog } from "./absent-log.ts";
 import { Admission, type AdmissionView } from "./admission.ts";
@@ -101,6 +102,7 @@ export interface PartitionParts {
   readonly referenceMinBytes?: (current: number) => number;
   readonly idRoom: RequestIdBudget;
   readonly runCounters?: RunCounters;
+  readonly shownHistories?: HistoryCache;
   /** Reports the liveness of other nodes. Absent on a standalone node. */
   readonly watch?: NodeWatch | undefined;
   /** The configured session kinds. If absent, the kinds in the state are kept. */
@@ -200,6 +202,7 @@ export class Partition implements ProposalTarget {
     this.#stack.notices.isWanted = true;
     this.#stack.notices.logsWarnings = () => this.ledTerm > 0;
     this.#taskWarnings = new TaskWarnings(parts);
+    this.#stack.workflows.reads.histories.cache = parts.shownHistories;
     this.#stack.workflows.events.listener = (workflow, event) => {
       if (event === "deleted") parts.runCounters?.forget(workflow);
       else if (this.ledTerm > 0) parts.runCounters?.add(workflow, event);

@@ -1,4 +1,5 @@
 /** Explains a retry's dry run or refusal to an operator, in the console and in the shell. */
+import { limits } from "../base/limits.ts";
 import type { ResponseOf } from "./verbs/requests.ts";
 import type { RetriedCall } from "./results/workflow-results.ts";
 
@@ -47,6 +48,25 @@ export function effectSections({ calls }: DryRun): EffectSection[] {
     groups.set(text, group);
   }
   return [...groups.values()];
+}
+
+/** Keeps the first few calls of each map, and counts the others by the map's name. */
+export function withShortMaps(calls: readonly RetriedCall[]): {
+  listed: RetriedCall[];
+  rests: [map: string, count: number][];
+} {
+  const counts = new Map<string, number>();
+  const listed = calls.filter(({ map }) => {
+    if (map === undefined) return true;
+    const before = counts.get(map) ?? 0;
+    counts.set(map, before + 1);
+    return before < limits.mapShownItemsCount;
+  });
+  const rests = [...counts].map(([map, count]): [string, number] => [
+    map,
+    count - limits.mapShownItemsCount,
+  ]);
+  return { listed, rests: rests.filter(([, count]) => count > 0) };
 }
 
 /** Calls beyond the list's limit are unknown, so they count as dangerous. */

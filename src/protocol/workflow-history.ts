@@ -333,20 +333,33 @@ export function skippedPlaces(history: readonly HistoryEvent[]): Set<number> {
 export function decodeHistory(records: readonly Uint8Array[]): History {
   const others: HistoryEvent[] = [];
   const [first] = records.map((record, place): unknown => {
+    if (place > 0) return others.push(decodeRecord(record, others));
     try {
-      if (place === 0) return JSON.parse(decoder.decode(record));
-      const event = decodeEvent(decoder.decode(record), others);
-      if (events.includes(event.event)) return others.push(event);
+      return JSON.parse(decoder.decode(record));
     } catch {
-      // Any client may write a turn, so a record may contain arbitrary data.
+      throw unknownRecord(0);
     }
-    const text = `record ${place} of the history is not an event that this version knows`;
-    throw new TrubaError("DATAVERSION", text);
   });
   const head = Object(first) as { readonly format?: unknown; readonly input?: unknown };
   if (head.format === format) return { input: head.input, events: others };
   const text = `the history has format ${String(head.format)}; this version reads format ${format}`;
   throw new TrubaError("DATAVERSION", text);
+}
+
+/** Decodes the record that follows the `earlier` events. Throws TrubaError DATAVERSION. */
+export function decodeRecord(record: Uint8Array, earlier: readonly HistoryEvent[]): HistoryEvent {
+  try {
+    const event = decodeEvent(decoder.decode(record), earlier);
+    if (events.includes(event.event)) return event;
+  } catch {
+    // Any client may write a turn, so a record may contain arbitrary data.
+  }
+  throw unknownRecord(earlier.length + 1);
+}
+
+function unknownRecord(place: number): TrubaError {
+  const text = `record ${place} of the history is not an event that this version knows`;
+  return new TrubaError("DATAVERSION", text);
 }
 
 export function keyOfCall({ type, name, occurrence }: CallName): string {

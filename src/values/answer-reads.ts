@@ -41,6 +41,15 @@ export class AnswerReads {
     this.#completion = completion;
   }
 
+  /** For an answer that any damage fails. */
+  completeIfIntact(complete: () => void): void {
+    this.#completion = () => {
+      const [text] = this.#damage.values();
+      if (text !== undefined) throw new TrubaError("DATADAMAGED", text);
+      complete();
+    };
+  }
+
   /** Calls `done` once, in a later turn. With an error, the answer must not be used. */
   start(purpose: ReadPurpose, done: (error: Error | undefined) => void): void {
     let left = this.#wanted.length;

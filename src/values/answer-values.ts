@@ -74,7 +74,7 @@ export class AnswerValues {
     const length = Math.min(maxBytes, value.length);
     const bytes = this.view(value);
     if (bytes === undefined && isReference(value)) {
-      if (this.#mode === "immediate") throw cacheMiss;
+      this.mustAllowWaiting();
       this.#reads ??= new AnswerReads(must(this.#source));
       return this.#reads.add(value, `${noun} ${id}`, length);
     }
@@ -86,6 +86,18 @@ export class AnswerValues {
   /** Lets an answer that {@link mustWait} finish itself in place. */
   afterReads(completion: Completion): void {
     must(this.#reads, "the answer waits for no read").completeWith(completion);
+  }
+
+  /** Adds the fields that need all values of the answer, at once if it can. Any damage fails it. */
+  whenRead<Answer extends object, Fields>(answer: Answer, fields: () => Fields): Answer & Fields {
+    if (this.#reads === undefined) return Object.assign(answer, fields());
+    this.#reads.completeIfIntact(() => Object.assign(answer, fields()));
+    return answer as Answer & Fields;
+  }
+
+  /** Throws {@link cacheMiss} in a synchronous read. */
+  mustAllowWaiting(): void {
+    if (this.#mode === "immediate") throw cacheMiss;
   }
 
   /** See `ValueSource.maybeReadAhead`. A value in its row needs no read. */

@@ -1,5 +1,6 @@
 /** Renders user data and times, in a table cell or in full. Data is always rendered as text. */
 import { useMemo, useState } from "preact/hooks";
+import { stateText } from "../../src/protocol/map-texts.ts";
 import { sizeText } from "../../src/base/size.ts";
 import { fromBase64 } from "../../src/client/http/base64.ts";
 import { useNowMs } from "../node-context.ts";
@@ -78,6 +79,9 @@ const tones: Readonly<Record<string, Tone>> = {
   leased: "active",
   running: "active",
   active: "active",
+  inProgress: "active",
+  undoing: "mild",
+  undoFailed: "bad",
   done: "good",
   paused: "mild",
   blocked: "mild",
@@ -89,5 +93,5 @@ const tones: Readonly<Record<string, Tone>> = {
 
 /** The state of a task, session, run, step or schedule. */
 export function State({ state }: { state: string }) {
-  return <Badge tone={tones[state]}>{state === "setAside" ? "set aside" : state}</Badge>;
+  return <Badge tone={tones[state]}>{stateText(state)}</Badge>;
 }

@@ -45,9 +45,8 @@ export function RetryDialog(props: RetryProps) {
   const dryRun = typeof preview === "object" ? preview : undefined;
   const anyAdvice = typeof preview === "string" ? adviceIn(preview) : undefined;
   const advice = anyAdvice && isSameRun(anyAdvice.run, run) ? anyAdvice : undefined;
-  const byName = callsByName(run);
-  const from = byName.get(choice?.from);
-  const advisedFrom = byName.get(advice?.from);
+  const from = targetOf(run, choice?.from);
+  const advisedFrom = targetOf(run, advice?.from);
   const calls = run.cancelRequested ? [] : offeredCalls(run);
   const labels = new Set(calls.map(labelOf));
   const isDangerous = dryRun !== undefined && needsConfirmation(dryRun);
@@ -74,10 +73,10 @@ export function RetryDialog(props: RetryProps) {
         <p>
           This call runs again, and so do those that the code made after it had ended. Their open
           children and tasks are cancelled.{" "}
-          {labels.has(labelOf(from)) && (
+          {labels.has(from.label) && (
             <button
               type="button"
-              onClick={() => tick([...new Set([labelOf(from), ...failedLabels(run)])])}
+              onClick={() => tick([...new Set([from.label, ...failedLabels(run)])])}
             >
               Tick single calls instead
             </button>
@@ -99,7 +98,7 @@ export function RetryDialog(props: RetryProps) {
         {typeof preview === "string" && <RetryRefusal run={run} message={preview} />}
         {advisedFrom && (
           <p>
-            <button type="button" onClick={() => choose({ from: labelOf(advisedFrom) })}>
+            <button type="button" onClick={() => choose({ from: advisedFrom.label })}>
               Preview going back to {advisedFrom.name}
             </button>
           </p>
@@ -124,6 +123,13 @@ export function RetryDialog(props: RetryProps) {
       </section>
     </Dialog>
   );
+}
+
+/** The steps of a run lack the calls within its maps, which a refusal may name. */
+function targetOf(run: RunDetails, name: string | undefined) {
+  if (name === undefined) return undefined;
+  const step = callsByName(run).get(name);
+  return step ? { name: step.name, label: labelOf(step) } : { name, label: name };
 }
 
 /** Makes the first choice, and loads the dry run of each choice. */

@@ -6,9 +6,10 @@ import {
   effectSections,
   isSameRun,
   needsConfirmation,
+  withShortMaps,
 } from "../../src/protocol/retry-preview.ts";
 import { Notice } from "../parts/layout.tsx";
-import { capitalized, counted, sum } from "../text.ts";
+import { capitalized, countText, counted, sum } from "../text.ts";
 import { RunLink } from "./run-link.tsx";
 
 /** A longer list of kept calls begins closed. */
@@ -52,22 +53,36 @@ export function RetryEffects({ run, dryRun }: { run: NamedRun; dryRun: DryRun })
             <b>{counted(calls.length, "call")}:</b> {text}
           </summary>
           <ul class="calls" aria-label={text} tabIndex={0}>
-            {calls.map((call) => (
-              <li>
-                {call.name}{" "}
-                <small>
-                  {call.type}
-                  {!isSameRun(call, run) && (
-                    <>
-                      {" "}
-                      in <RunLink run={call} />
-                    </>
-                  )}
-                </small>
-              </li>
-            ))}
+            <Calls run={run} calls={calls} />
           </ul>
         </details>
+      ))}
+    </>
+  );
+}
+
+function Calls({ run, calls }: { run: NamedRun; calls: DryRun["calls"] }) {
+  const { listed, rests } = withShortMaps(calls);
+  return (
+    <>
+      {listed.map((call) => (
+        <li>
+          {call.name}{" "}
+          <small>
+            {call.type}
+            {!isSameRun(call, run) && (
+              <>
+                {" "}
+                in <RunLink run={call} />
+              </>
+            )}
+          </small>
+        </li>
+      ))}
+      {rests.map(([map, count]) => (
+        <li>
+          and {countText(count)} more in the map <b>{map}</b>
+        </li>
       ))}
     </>
   );

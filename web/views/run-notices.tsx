@@ -4,7 +4,8 @@ import { type NamedRun, isSameRun } from "../../src/protocol/retry-preview.ts";
 import { useFeature } from "../node-context.ts";
 import { Notice } from "../parts/layout.tsx";
 import { usePolled } from "../polling.ts";
-import { capitalized, counted } from "../text.ts";
+import { callsByName } from "../retry-choice.ts";
+import { capitalized, countText, counted } from "../text.ts";
 import { type Answer, call } from "../verbs.ts";
 import { RunLink } from "./run-link.tsx";
 
@@ -13,8 +14,13 @@ type RunDetails = Answer<"workflow.get">;
 const failedShownCount = 8;
 
 export function RunNotices({ run }: { run: RunDetails }) {
-  const { error, parent, state, failedCalls = [], lostUndos = [] } = run;
+  const { error, parent, state, failedCalls = [] } = run;
   const hasDryRun = useFeature("exactRetry");
+  const calls = callsByName(run);
+  const withItems = (name: string): string => {
+    const items = calls.get(name)?.items;
+    return items ? `${name} (${countText(items.failed)} of ${counted(items.total, "item")})` : name;
+  };
   return (
     <>
       {error && (
@@ -28,18 +34,12 @@ export function RunNotices({ run }: { run: RunDetails }) {
       {hasDryRun && failedCalls.length > 0 && (
         <Notice mild>
           {counted(failedCalls.length, "call")} failed:{" "}
-          <b>{failedCalls.slice(0, failedShownCount).join(", ")}</b>
+          <b>{failedCalls.slice(0, failedShownCount).map(withItems).join(", ")}</b>
           {failedCalls.length > failedShownCount && " and others"}. Correct the cause, and then
           press Retry. It first shows what would run again.
         </Notice>
       )}
-      {lostUndos.length > 0 && (
-        <Notice mild>
-          A retry has dropped the undo of {counted(lostUndos.length, "finished call")}:{" "}
-          <b>{lostUndos.join(", ")}</b>. Even a cancel leaves these earlier effects in place, so
-          reverse them by hand if necessary.
-        </Notice>
-      )}
+      <LostUndos of={run} />
       {hasDryRun && parent && state !== "failed" && !run.cancelRequested && (
         <FailedParent run={run} parent={parent} />
       )}
@@ -47,10 +47,29 @@ export function RunNotices({ run }: { run: RunDetails }) {
   );
 }
 
+export function LostUndos({ of }: { of: Pick<RunDetails, "steps" | "lostUndos"> }) {
+  const { steps = [], lostUndos = [] } = of;
+  if (lostUndos.length === 0) return null;
+  const hasMap = steps.some(({ type, name }) => type === "map" && lostUndos.includes(name));
+  return (
+    <Notice mild>
+      A retry has dropped the undo of{" "}
+      {hasMap ? "many finished calls" : counted(lostUndos.length, "finished call")}:{" "}
+      <b>{lostUndos.join(", ")}</b>. Even a cancel leaves these earlier effects in place, so reverse
+      them by hand if necessary.{hasMap && " Each item of a map lists its own."}
+    </Notice>
+  );
+}
+
 /** The retry of a child does not resume the parent that its failure has ended. */
 function FailedParent({ run, parent }: { run: NamedRun; parent: NamedRun }) {
   const { value } = usePolled((signal) => call("workflow.get", parent, signal), [parent], 10_000);
-  const own = value?.steps?.findLast(({ child }) => child !== undefined && isSameRun(child, run));
+  // The steps leave out the children within a map, whose ids contain its name.
+  const own = value?.steps?.findLast(({ type, name, child }) =>
+    type === "map"
+      ? run.id.includes(`}${name.replace(/#\d+$/, "")}/`)
+      : child !== undefined && isSameRun(child, run),
+  );
   const isNeeded = own?.state === "failed" || own?.state === "waiting";
   if (value?.state !== "failed" || !isNeeded) return null;
   return (

@@ -10,14 +10,14 @@ import { State, TextBlock, Time } from "../parts/value.tsx";
 import { failedLabels, labelOf } from "../retry-choice.ts";
 import { counted, spanText } from "../text.ts";
 import { type Answer, call } from "../verbs.ts";
+import { MapProgress } from "./map-progress.tsx";
 import { RetryDialog } from "./retry-dialog.tsx";
 import { RunLink } from "./run-link.tsx";
 
 type RunDetails = Answer<"workflow.get">;
 
-export function Timeline({ run }: { run: RunDetails }) {
+export function Timeline({ run, steps }: { run: RunDetails; steps: RunDetails["steps"] }) {
   const nowMs = useNowMs();
-  const { steps } = run;
   if (steps === undefined) return <Empty>The history of this run is no longer kept.</Empty>;
   if (steps.length === 0)
     return <Empty>A step appears here when its first attempt has ended.</Empty>;
@@ -56,7 +56,8 @@ export function Timeline({ run }: { run: RunDetails }) {
             <span class="back">
               <GoBack run={run} step={step} isListed={isListed} />
             </span>
-            {errors.length > 0 && (
+            <MapProgress run={run} step={step} />
+            {errors.length > 0 && step.items === undefined && (
               <ul class="errors">
                 {errors.map(({ atMs, message, stack }) => (
                   <li>

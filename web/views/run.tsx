@@ -104,7 +104,7 @@ function Details({ run }: { run: RunDetails }) {
         </Card>
       )}
       <Card title="Timeline">
-        <Timeline run={run} />
+        <Timeline run={run} steps={run.steps} />
       </Card>
       {input !== undefined && (
         <Card title="Input">
@@ -185,6 +185,12 @@ function Wait({ step: { type, name, attempts, untilMs, child, queue } }: { step:
     return (
       <div>
         the scope <b>{name}</b>; times out {when}
+      </div>
+    );
+  if (type === "map")
+    return (
+      <div>
+        the items of the map <b>{name}</b>
       </div>
     );
   if (type === "sleep") return <div>a sleep that ends {when}</div>;

@@ -11,17 +11,17 @@ import { type Column, CountLink, Table, rowsPerPage } from "../parts/table.tsx";
 import { usePolled } from "../polling.ts";
 import { capitalized, sum } from "../text.ts";
 import { call } from "../verbs.ts";
+import { MapItem, MapItems } from "./map-items.tsx";
 import { RunSearch } from "./run-search.tsx";
 import { type RunQuery, RunTable } from "./run-table.tsx";
 import { Run } from "./run.tsx";
 
-export function Workflows({ path: [workflow, id], query }: Address) {
+export function Workflows({ path: [workflow, id, map, key], query }: Address) {
   if (workflow === undefined) return <WorkflowList />;
-  return id === undefined ? (
-    <Runs workflow={workflow} query={query} />
-  ) : (
-    <Run workflow={workflow} id={id} />
-  );
+  if (id === undefined) return <Runs workflow={workflow} query={query} />;
+  if (map === undefined) return <Run workflow={workflow} id={id} />;
+  const of = { workflow, id, map };
+  return key ? <MapItem of={of} itemKey={key} /> : <MapItems of={of} query={query} />;
 }
 
 function WorkflowList() {

@@ -14,7 +14,10 @@ import { cellText, momentText, pairsText, tableText, type Column } from "../outp
 import { failureText } from "./failure-text.ts";
 import { fieldsOf, type ReplyFields } from "./reply-fields.ts";
 import { dryRunText } from "./retry-text.ts";
+import { itemListText } from "./map-text.ts";
 import {
+  itemText,
+  replDialect,
   truncateCell,
   runAnswerText,
   runDetailsText,
@@ -49,6 +52,8 @@ export function answerOf(request: TypedRequest, reply: RespReply, screen: Screen
   if (request.verb === "WHERE") return { text: placeText(reply), succeeded: true };
   if (request.verb === "workflow.dryrun")
     return { text: dryRunText(responseIn(reply) as never, runOf(request)), succeeded: true };
+  if (request.verb === "workflow.item")
+    return { text: itemText(responseIn(reply), replDialect(runOf(request))), succeeded: true };
   const runText = runTexts[request.verb];
   if (runText !== undefined) return { text: runText(responseIn(reply) as never), succeeded: true };
   const fields = fieldsOf(reply);
@@ -62,6 +67,7 @@ export function answerOf(request: TypedRequest, reply: RespReply, screen: Screen
 const runTexts: Readonly<Partial<Record<string, (response: never) => string>>> = {
   "workflow.get": runDetailsText,
   "workflow.events": runEventsText,
+  "workflow.items": itemListText,
   "workflow.list": runListText,
   "workflow.result": runResultText,
   "workflow.ask": runAnswerText,

@@ -4,6 +4,7 @@ import {
   type NamedRun,
   effectSections,
   isSameRun,
+  withShortMaps,
 } from "../../protocol/retry-preview.ts";
 import { runText } from "../../protocol/workflow-names.ts";
 import { cellText, counted } from "../output.ts";
@@ -14,8 +15,9 @@ const keptShownCount = 5;
 /** Lists the calls by effect. Those of other runs than `run` name theirs. */
 export function dryRunText(dryRun: DryRun, run: NamedRun | undefined, isPreview = false): string {
   const lines = effectSections(dryRun).flatMap(({ text, isDangerous, isKept, calls }) => {
-    const shown = isPreview && isKept ? calls.slice(0, keptShownCount) : calls;
-    const restCount = calls.length - shown.length;
+    const { listed, rests } = withShortMaps(calls);
+    const shown = isPreview && isKept ? listed.slice(0, keptShownCount) : listed;
+    const restCount = listed.length - shown.length;
     return [
       `${isDangerous ? "WARNING: " : ""}${text} (${counted(calls.length, "call")}):`,
       ...shown.map(
@@ -23,6 +25,10 @@ export function dryRunText(dryRun: DryRun, run: NamedRun | undefined, isPreview 
           `  ${call.type} ${call.name}${run && isSameRun(call, run) ? "" : `, in ${runText(call)}`}`,
       ),
       ...(restCount > 0 ? [`  and ${cellText(restCount)} more; workflow dryrun lists them`] : []),
+      ...rests.map(
+        ([map, count]) =>
+          `  and ${cellText(count)} more in map ${map}; truba workflow dryrun --json lists them`,
+      ),
     ];
   });
   if (dryRun.warning !== undefined) lines.unshift(`WARNING: ${dryRun.warning}`);

@@ -6,19 +6,39 @@ import {
   obstacleTexts,
 } from "../../protocol/nested-steps.ts";
 import type { ResponseOf } from "../../protocol/verbs/requests.ts";
-import { isSameRun } from "../../protocol/retry-preview.ts";
+import { stateText } from "../../protocol/map-texts.ts";
+import { type NamedRun, isSameRun } from "../../protocol/retry-preview.ts";
 import { haveSameFrames } from "../../protocol/stack.ts";
 import type { RecordedError } from "../../protocol/workflow-history.ts";
 import { runText } from "../../protocol/workflow-names.ts";
 import { type RunStep, isOpenRun } from "../../protocol/verbs/workflow-verbs.ts";
 import { momentText, numberColumns, pairsText, tableText } from "../output.ts";
 import { failureText } from "./failure-text.ts";
+import { type ItemsCommand, mapText } from "./map-text.ts";
+import { quotedWord } from "./words.ts";
 
 /** Values in a table are truncated to this length. */
 const cellMaxLength = 80;
 
+/** How the reader types what a text advises. */
+export interface Dialect {
+  readonly graceOption: string;
+  readonly itemsCommand: ItemsCommand;
+}
+
+export function replDialect({ workflow, id }: NamedRun): Dialect {
+  return {
+    graceOption: "GRACE",
+    itemsCommand: (map, state) =>
+      `workflow items ${[workflow, id, map].map(quotedWord).join(" ")} STATE ${state}`,
+  };
+}
+
 /** Formats the run's details, followed by tables of its steps and their errors. */
-export function runDetailsText(run: ResponseOf<"workflow.get">, graceOption = "GRACE"): string {
+export function runDetailsText(
+  run: ResponseOf<"workflow.get">,
+  dialect = replDialect(run),
+): string {
   const { steps = [], runningSteps = [], parent } = run;
   const isRunning = (step: RunStep) =>
     runningSteps.some(({ type, name }) => type === step.type && name === step.name);
@@ -31,7 +51,7 @@ export function runDetailsText(run: ResponseOf<"workflow.get">, graceOption = "G
     ["id", run.id],
     ["state", `${run.state}${isCancelling ? ", cancel requested" : ""}`],
     ["error", errorText(run.error)],
-    ...remedyPairs(run, graceOption),
+    ...remedyPairs(run, dialect.graceOption),
     ...runningSteps.map(({ type, name, attempt, startedAtMs }): Pair => [
       "running",
       `${type} ${name}, attempt ${attempt}, since ${momentText(startedAtMs)}`,
@@ -61,8 +81,22 @@ export function runDetailsText(run: ResponseOf<"workflow.get">, graceOption = "G
     ["last event", run.lastEvent?.toString()],
     ["steps", run.steps === undefined ? "no longer kept" : undefined],
   ]);
-  const tables = steps.length === 0 ? [] : [stepsText(steps), errorsText(steps)];
-  return [details, ...tables, ...stackTexts(run)].filter(Boolean).join("\n").trimEnd();
+  return withSteps(details, run, dialect);
+}
+
+export function itemText({ item }: ResponseOf<"workflow.item">, dialect: Dialect): string {
+  if (item === undefined) return "No item with this key has started";
+  const { steps, lostUndos = [] } = item;
+  const details = givenPairs([
+    ["item", item.name],
+    ["state", stateText(item.state)],
+    ["error", item.error],
+    ["lost undos", listed(lostUndos)],
+    ...steps.filter(isAwaited).map((step): Pair => ["waits for", waitText(step)]),
+    ["started at", momentText(item.startedAtMs)],
+    ["ended at", timeText(item.endedAtMs)],
+  ]);
+  return withSteps(details, { steps }, dialect);
 }
 
 export function runListText(
@@ -148,6 +182,7 @@ export function runEventsText({
   return `${table}\n${facts}`.trimEnd();
 }
 
+type StepsAndError = Pick<ResponseOf<"workflow.get">, "steps" | "error">;
 type Pair = readonly [name: string, value: string | undefined];
 
 function givenPairs(pairs: readonly Pair[]): string {
@@ -179,11 +214,24 @@ function waitText({ type, name, attempts, untilMs, child, queue }: RunStep): str
   if (queue !== undefined && untilMs === undefined) return `task ${name}, in queue ${queue}`;
   if (type === "task" && untilMs === undefined) return `capacity in the queue of task ${name}`;
   if (child !== undefined) return runText(child);
+  if (type === "map") return `the items of map ${name}`;
   const time = timeText(untilMs);
   if (type === "scope") return `the end of scope ${name}, until ${time}`;
   if (type === "waitFor" || type === "question")
     return `${type === "waitFor" ? "signal" : type} ${name}${time === undefined ? "" : `, until ${time}`}`;
   return `${type === "sleep" ? "the end of a sleep" : `attempt ${attempts + 1} of ${name}`}, at ${time}`;
+}
+
+function withSteps(
+  details: string,
+  { steps = [], error }: StepsAndError,
+  dialect: Dialect,
+): string {
+  const maps = steps.map((step) => mapText(step, dialect.itemsCommand));
+  // The error of a map only repeats those of its items.
+  const others = steps.filter(({ items }) => items === undefined);
+  const tables = steps.length === 0 ? [] : [stepsText(steps), ...maps, errorsText(others)];
+  return [details, ...tables, ...stackTexts(others, error)].filter(Boolean).join("\n").trimEnd();
 }
 
 function stepsText(steps: readonly RunStep[]): string {
@@ -200,7 +248,7 @@ function stepsText(steps: readonly RunStep[]): string {
       ({ name, depth, type, state, startedAtMs, endedAtMs, attempts, output }) => [
         "  ".repeat(depth) + name,
         type,
-        state === "setAside" ? "set aside" : state,
+        stateText(state),
         momentText(startedAtMs),
         endedAtMs === undefined ? "-" : `${((endedAtMs - startedAtMs) / 1_000).toFixed(3)} s`,
         attempts || "-",
@@ -218,7 +266,7 @@ function errorsText(steps: readonly RunStep[]): string {
 }
 
 /** The last stack of each step, and that of the run if it is another one. */
-function stackTexts({ steps = [], error }: ResponseOf<"workflow.get">): string[] {
+function stackTexts(steps: readonly RunStep[], error: RecordedError | undefined): string[] {
   const stacks = steps.flatMap(({ type, name, errors }) => {
     const stack = errors.findLast((each) => each.stack !== undefined)?.stack;
     return stack === undefined ? [] : { title: `${type} ${name} failed:`, stack };

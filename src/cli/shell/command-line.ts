@@ -6,15 +6,16 @@ import type { NodeFlags } from "../connection-flags.ts";
 /** `truba workflow VERB` for a run, on the same node as the current command. */
 export function runCommandLine(
   verb: string,
-  { workflow, id }: NamedRun,
+  { workflow, id, map }: NamedRun & { readonly map?: string },
   options: readonly string[],
   flags: NodeFlags,
 ): string {
-  const names = [workflow, id].map(quoted);
+  const given = map === undefined ? [workflow, id] : [workflow, id, map];
+  const names = given.map(quoted);
   const rest = [...options, ...connectionWords(flags)].map(quoted);
   // The secret must not appear in a message.
   if (flags.token !== undefined) rest.push("--token", '"$TRUBA_TOKEN"');
-  const looksLikeFlag = workflow.startsWith("-") || id.startsWith("-");
+  const looksLikeFlag = given.some((name) => name.startsWith("-"));
   const words = looksLikeFlag ? [...rest, "--", ...names] : [...names, ...rest];
   return `truba workflow ${verb} ${words.join(" ")}`;
 }

@@ -45,6 +45,8 @@ const others = [
   "queue move emails 41 --priority -5 --delay 0",
   "queue purge emails --state dead",
   "workflow list order --prefix order-7 --newest",
+  "workflow items payroll may pay --state failed",
+  "workflow item payroll may pay ann",
   "workflow result order order-7 --wait 30s",
   "workflow retry order order-7",
   "workflow retry payroll may --only 'pay ann' --only 'pay bob'",

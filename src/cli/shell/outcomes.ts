@@ -141,6 +141,12 @@ const outcomes: Outcomes = {
   "workflow.start": ({ id, created }, given) => changed(created, "Started", run({ ...given, id })),
   "workflow.signal": ({ created }, given) =>
     `Sent signal ${shown(given["name"])} to ${created ? "the new " : ""}${run(given)}.`,
+  "workflow.item": ({ item }, given) =>
+    item === undefined
+      ? {
+          failure: `map ${shown(given["map"])} has not started an item with the key ${shown(given["key"])}`,
+        }
+      : undefined,
   "workflow.result": resultOutcome,
   "workflow.ask": answerOutcome,
   "workflow.answer": answerOutcome,

@@ -9,7 +9,15 @@ import { cellText, jsonLine, print } from "../output.ts";
 import { valueAnswer, verbText } from "../repl/answer-text.ts";
 import { connectSender } from "../repl/connect-sender.ts";
 import { fieldsOf } from "../repl/reply-fields.ts";
-import { runDetailsText, runEventsText, runListText } from "../repl/run-text.ts";
+import { itemListText } from "../repl/map-text.ts";
+import {
+  type Dialect,
+  itemText,
+  runDetailsText,
+  runEventsText,
+  runListText,
+} from "../repl/run-text.ts";
+import { runCommandLine } from "./command-line.ts";
 import { emptyText, outcomeOf } from "./outcomes.ts";
 import { VerbRequests } from "./requests.ts";
 import { Retries, type RetryFlags } from "./retries.ts";
@@ -39,7 +47,7 @@ export async function runVerb(
   }
   if (flags.json === true) await print(jsonLine(declared(verb, responseIn(reply))));
   else if (typeof outcome === "string") await print(`${cellText(outcome)}\n`);
-  else if (outcome === undefined) await printReply(verb, values, reply);
+  else if (outcome === undefined) await printReply(verb, values, reply, flags);
   if (rest !== undefined) note(`More results are available: ${rest}.`);
 }
 
@@ -51,7 +59,12 @@ function declared(verb: ShellVerb, response: object): object {
 /** Options that cannot be the reason why a list is empty. */
 const notFilters = new Set(["count", "newest", "steps", "waitMs", "leaseMs", "previewBytes"]);
 
-async function printReply(verb: ShellVerb, values: Values, reply: RespReply): Promise<void> {
+async function printReply(
+  verb: ShellVerb,
+  values: Values,
+  reply: RespReply,
+  flags: RetryFlags,
+): Promise<void> {
   const fields = fieldsOf(reply);
   const [[name, first] = ["", null]] = fields;
   if (fields.size === 1 && Array.isArray(first) && first.length === 0) {
@@ -73,13 +86,17 @@ async function printReply(verb: ShellVerb, values: Values, reply: RespReply): Pr
     await print(typeof text === "string" ? `${text}\n` : text);
     return;
   }
-  const text = ownTexts[verb.name]?.(responseIn(reply) as never) ?? verbText(fields, screen);
+  const text =
+    ownTexts[verb.name]?.(responseIn(reply) as never, dialectOf(values, flags)) ??
+    verbText(fields, screen);
   if (text !== "") await print(`${text}\n`);
 }
 
-const ownTexts: Readonly<Partial<Record<string, (response: never) => string>>> = {
+const ownTexts: Readonly<Partial<Record<string, (response: never, dialect: Dialect) => string>>> = {
   "record.list": ({ keys }: { keys: string[] }) => keys.map(cellText).join("\n"),
-  "workflow.get": (run) => runDetailsText(run, "--grace"),
+  "workflow.get": runDetailsText,
+  "workflow.item": itemText,
+  "workflow.items": (items) => itemListText(items, { hasCursors: false }),
   "workflow.events": runEventsText,
   "workflow.list": (runs) => runListText(runs, { hasCursors: false }),
   "workflow.result": outputText,
@@ -90,6 +107,15 @@ const ownTexts: Readonly<Partial<Record<string, (response: never) => string>>> =
 /** Replaces line breaks and tabs with spaces, because escaping them would break the JSON. */
 function outputText({ output = "" }: Pick<ResponseOf<"workflow.result">, "output">): string {
   return cellText(output.replace(/[\t\n\r]/g, " "));
+}
+
+function dialectOf({ workflow, id }: Values, flags: RetryFlags): Dialect {
+  const run = { workflow: String(workflow), id: String(id) };
+  return {
+    graceOption: "--grace",
+    itemsCommand: (map, state) =>
+      runCommandLine("items", { ...run, map }, ["--state", state], flags),
+  };
 }
 
 function note(text: string): void {

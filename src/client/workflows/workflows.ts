@@ -9,6 +9,8 @@ import { fullRunPage } from "../../protocol/run-page.ts";
 import type { ResponseOf } from "../../protocol/verbs/requests.ts";
 import { checkTag } from "../../protocol/text-formats.ts";
 import type {
+  ItemInfo,
+  ItemState,
   RetriedCall,
   RunInfo,
   RunState,
@@ -128,6 +130,24 @@ export interface RunListOptions extends CallLimits {
 export interface SeenStep extends StepFields {
   /** The result of the step, child or task, or the signal's value. */
   readonly result: unknown;
+}
+
+/** Options of `items`. */
+export interface ItemListOptions extends CallLimits {
+  /** Only items in this state. Default: all. */
+  readonly state?: ItemState;
+  /** The `cursor` of the last item of the previous page. */
+  readonly after?: number;
+  /** The maximum number of items, 1 to 1,000. Default 100. */
+  readonly count?: number;
+}
+
+/** An item of a map with its calls. */
+export interface SeenItem extends ItemInfo {
+  /** Its calls and their undos. A map within it is one step. */
+  readonly steps: readonly SeenStep[];
+  /** Its calls whose undo can no longer run, because of a retry. */
+  readonly lostUndos?: readonly string[];
 }
 
 /** A run with its history. Values are returned as stored, without schema validation. */
@@ -337,6 +357,43 @@ export class Workflows<Types extends WorkflowTypes = WorkflowTypes> {
   async get(id: string, options?: CallLimits): Promise<SeenRun> {
     const { input, steps, ...run } = await this.#call("get", id, options, limitNames);
     return { ...withResult(run), input: parsed(input), steps: steps?.map(withResult) };
+  }
+
+  /**
+   * Lists the started items of a run's map, in the order of their starts. `map` is the name of its
+   * step. Rejects with RUNSTATE if the run has not begun that map, or its history is no longer kept.
+   * @example
+   * const { steps = [] } = await orders.get("order-7");
+   * for (const { name } of steps.filter(({ type }) => type === "map"))
+   *   console.table(await orders.items("order-7", name, { state: "failed" }));
+   */
+  async items(id: string, map: string, options?: ItemListOptions): Promise<readonly ItemInfo[]> {
+    const { signal, ...page } = optionsOf(options, { state: true, ...listNames }, "items");
+    const request = { ...runRequest(this.#definition, id), map, ...present(page) };
+    return (await this.#caller.call("workflow.items", request, { signal })).items;
+  }
+
+  /**
+   * Reads one item of a run's map with its steps; `undefined` if it has not started. `key` is its
+   * index if the map has no keys. Rejects as `items` does.
+   * @example
+   * const wasPacked = async (sku: string) => (await orders.item("order-7", "pack", sku))?.state === "done";
+   */
+  async item(
+    id: string,
+    map: string,
+    key: string | number | bigint,
+    options?: CallLimits,
+  ): Promise<SeenItem | undefined> {
+    const given = optionsOf(options, limitNames, "item");
+    const isNumber = Number.isFinite(key) || typeof key === "bigint";
+    const request = {
+      ...runRequest(this.#definition, id),
+      map,
+      key: isNumber ? String(key) : (key as string),
+    };
+    const { item } = await this.#caller.call("workflow.item", request, given);
+    return item && { ...item, steps: item.steps.map(withResult) };
   }
 
   /**

@@ -3,15 +3,17 @@ import { limits } from "../../base/limits.ts";
 import { labelOfCall } from "../../protocol/workflow-history.ts";
 import type { AwaitedCall } from "../../protocol/results/workflow-results.ts";
 import { isOpenRun } from "../../protocol/verbs/workflow-verbs.ts";
-import { callsOf, openTasks } from "./run-calls.ts";
+import { openTasks } from "./run-calls.ts";
 import type { RunRow } from "./run-row.ts";
 import { type RunTables, findRun, nameOf, sessionOf } from "./run-tables.ts";
 import type { RunTurns } from "./run-turns.ts";
+import type { HistoryReads } from "./shown/history-reads.ts";
 
 /** A child is named itself if none of its calls is, as when it has no worker. */
 export function callsAwaitedByCancel(
   tables: RunTables,
   turns: RunTurns,
+  histories: HistoryReads,
   root: RunRow,
 ): AwaitedCall[] {
   const found: AwaitedCall[] = [];
@@ -21,7 +23,7 @@ export function callsAwaitedByCancel(
     const isHeld = sessionOf(tables, run).state === "active";
     for (const { type, name } of (isHeld && turns.runningSteps(run.number)) || [])
       found.push({ ...of, type, name });
-    for (const call of callsOf(tables, run)) {
+    for (const call of histories.delegatedCalls(run)) {
       const count = found.length;
       if (count >= limits.runningStepsMaxCount) return;
       const child = call.child && findRun(tables, call.child);

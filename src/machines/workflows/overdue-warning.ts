@@ -7,31 +7,50 @@ import { CallGraph } from "./retry/call-graph.ts";
 import { eventsOf } from "./run-calls.ts";
 import type { RunRow } from "./run-row.ts";
 import { type RunTables, hasFeature, sessionOf } from "./run-tables.ts";
+import type { HistoryReads } from "./shown/history-reads.ts";
 
 const freeWorkerAdvice =
   "a free worker; start another worker, or cancel the runs whose steps hang with a grace";
 
 /** A partition does not know which workers wait at other nodes, so the delay must show it. */
-export function overdueWarnings(tables: RunTables, run: RunRow, nowMs: number): string[] {
+export function overdueWarnings(
+  tables: RunTables,
+  histories: HistoryReads,
+  run: RunRow,
+  nowMs: number,
+): string[] {
   if (isFinished(run)) return [];
   const { state, dueAtMs } = sessionOf(tables, run);
   if (state !== "stored" || dueAtMs > nowMs - limits.newerWorkerWarningMs) return [];
-  const stop = hasFeature(tables, "boundedCancel") ? pendingStop(tables, run, nowMs) : undefined;
+  const stop = hasFeature(tables, "boundedCancel")
+    ? pendingStop(tables, histories, run, nowMs)
+    : undefined;
   return [
     ...(run.extension.needsRules3 ? [`the run waits for ${newerWorkerAdvice}`] : []),
     ...(stop === undefined ? [] : [`${stop} waits for ${freeWorkerAdvice}`]),
   ];
 }
 
-function pendingStop(tables: RunTables, run: RunRow, nowMs: number): string | undefined {
+function pendingStop(
+  tables: RunTables,
+  histories: HistoryReads,
+  run: RunRow,
+  nowMs: number,
+): string | undefined {
   if (run.cancelRequested) return run.hasTimedOut ? "the timeout" : "the cancel";
-  const scope = new CallGraph(eventsOf(tables, run, true) ?? []).calls.find(
-    ({ type, latest, isDropped }) =>
-      type === "scope" &&
-      !isDropped &&
-      (latest?.event === "begun"
-        ? (latest.untilMs ?? Infinity) <= nowMs
-        : latest?.event === "timeout"),
-  );
-  return scope && `the timeout of scope "${labelOfCall(scope)}"`;
+  const scope = histories
+    .memo(run, "deadlines", () => deadlinesOf(tables, run))
+    .find(({ atMs }) => atMs <= nowMs);
+  return scope && `the timeout of scope "${scope.label}"`;
+}
+
+/** Of the open scopes. A timeout that is already recorded has the time 0. */
+function deadlinesOf(tables: RunTables, run: RunRow): { label: string; atMs: number }[] {
+  return new CallGraph(eventsOf(tables, run, true) ?? []).calls.flatMap((call) => {
+    const { type, latest, isDropped } = call;
+    if (type !== "scope" || isDropped) return [];
+    const atMs =
+      latest?.event === "begun" ? latest.untilMs : latest?.event === "timeout" ? 0 : undefined;
+    return atMs === undefined ? [] : { label: labelOfCall(call), atMs };
+  });
 }

@@ -1,15 +1,10 @@
 /** Workflow and run reads, served from the current state. */
 import { must } from "../../base/assert.ts";
-import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import { present, without } from "../../base/present.ts";
 import type { AnyRequest, RequestOf, ResponseOf, VerbOf } from "../../protocol/verbs/requests.ts";
 import { tagOfRun } from "../../protocol/workflow-names.ts";
-import {
-  type HistoryEvent,
-  type RecordedError,
-  decodeHistory,
-} from "../../protocol/workflow-history.ts";
+import type { RecordedError } from "../../protocol/workflow-history.ts";
 import type { RunInfo, RunState } from "../../protocol/results/workflow-results.ts";
 import {
   type WorkflowInfo,
@@ -17,21 +12,20 @@ import {
   isOpenRun,
   runStates,
 } from "../../protocol/verbs/workflow-verbs.ts";
+import type { AnswerValues } from "../../values/answer-values.ts";
 import { errorOf } from "../outcome.ts";
 import { callsAwaitedByCancel } from "./cancel-waits.ts";
 import { type AnswerQuery, answerOf, openQuestions } from "./questions/question-reads.ts";
 import { RunCallStates } from "./retry/call-states.ts";
 import { dryRun } from "./retry/dry-run.ts";
-import { lostUndosOf } from "./retry/lost-undos.ts";
 import { overdueWarnings } from "./overdue-warning.ts";
 import { failedCallsOf } from "./retry/retry-check.ts";
-import { eventsOf } from "./run-calls.ts";
 import { type RunName, noRun } from "./run-errors.ts";
 import { type FoundRuns, cursorOf, findRuns } from "./run-list.ts";
 import { type RunRow, obstacleOf } from "./run-row.ts";
-import { stepsOf } from "./run-steps.ts";
 import { type RunTables, findRun, hasFeature, nameOf, sessionOf } from "./run-tables.ts";
 import type { RunTurns } from "./run-turns.ts";
+import { HistoryReads } from "./shown/history-reads.ts";
 
 type ReadVerb = VerbOf<"workflow", "read">;
 type WorkflowRead = Extract<AnyRequest, { verb: ReadVerb }>;
@@ -57,12 +51,16 @@ export function mergeWorkflows(workflows: readonly WorkflowInfo[]): WorkflowInfo
 
 /** Serves checked requests. Methods throw TrubaError NORUN. */
 export class RunReads {
+  readonly histories: HistoryReads;
   readonly #tables: RunTables;
   readonly #turns: RunTurns;
+  readonly #answers: AnswerValues;
 
   constructor(tables: RunTables, turns: RunTurns) {
     this.#tables = tables;
     this.#turns = turns;
+    this.#answers = tables.sessions.context.answers;
+    this.histories = new HistoryReads(tables);
   }
 
   /** Without `nowMs`, no run counts as overdue. */
@@ -70,6 +68,13 @@ export class RunReads {
     switch (asked.verb) {
       case "workflow.get":
         return this.#get(this.#run(asked.request), nowMs);
+      case "workflow.items":
+      case "workflow.item": {
+        const view = this.histories.requestView(this.#run(asked.request));
+        return this.#answers.whenRead({}, () =>
+          asked.verb === "workflow.item" ? view().item(asked.request) : view().items(asked.request),
+        );
+      }
       case "workflow.result":
         return this.result(asked.request);
       case "workflow.answer":
@@ -149,69 +154,50 @@ export class RunReads {
   }
 
   #get(run: RunRow, nowMs: number): ResponseOf<"workflow.get"> {
-    const records = this.#records(run);
-    const { answers } = this.#tables.sessions.context;
-    const known = answers.mustWait
-      ? this.#tables.sessions.records.summaries(run.number, records.length)
-      : records;
-    const history = known.length === 0 ? undefined : decodeHistory(known);
+    const view = this.histories.requestView(run);
+    const output = this.#output(run);
+    const error = this.#error(run);
     const unused = this.#tables.notes.signals(run).filter(({ type }) => type === "signal");
-    const response = {
-      ...this.#info(run),
-      ...present({
-        input: JSON.stringify(history?.input),
-        output: this.#output(run),
-        error: this.#error(run),
-        steps: history && stepsOf(history.events, run.state),
-      }),
-      ...this.#remedies(run, history?.events ?? []),
+    const failedCalls = this.#failedCalls(run);
+    const rest = {
       signals: unused.map(({ name, atMs }) => ({ name, atMs })),
       ...present({ questions: openQuestions(this.#tables, run) }),
       ...(isFinished(run) && run.signalsCount > 0 && { droppedSignals: run.signalsCount }),
       ...present({ lastEvent: this.#tables.output.countsOf(run)?.last }),
       ...(run.cancelRequested &&
         isOpenRun(run.state) && {
-          cancelWaitsFor: callsAwaitedByCancel(this.#tables, this.#turns, run),
+          cancelWaitsFor: callsAwaitedByCancel(this.#tables, this.#turns, this.histories, run),
         }),
       ...present({ warning: this.#warning(run, nowMs) }),
     };
-    if (answers.mustWait)
-      answers.afterReads((damageOf) => {
-        const damage = damageOf(records);
-        if (damage !== undefined) throw new TrubaError("DATADAMAGED", damage);
-        // The summaries lack the steps' results.
-        response.steps = stepsOf(decodeHistory(records).events, run.state);
-      });
-    return response;
+    return this.#answers.whenRead(this.#info(run), () => {
+      const { input, steps, lostUndos } = view().ofRun();
+      return {
+        ...present({ input, output, error, steps }),
+        ...(failedCalls.length > 0 && { failedCalls }),
+        ...present({ lostUndos }),
+        ...rest,
+      };
+    });
   }
 
   #warning(run: RunRow, nowMs: number): string | undefined {
-    const warnings = overdueWarnings(this.#tables, run, nowMs);
+    const warnings = overdueWarnings(this.#tables, this.histories, run, nowMs);
     const former = errorOfCancelled(this.#tables.notes.formerError(run), false);
     if (former !== undefined)
       warnings.push(`the previous run with this id was cancelled, and ${former.message}`);
     return warnings.join("; also, ") || undefined;
   }
 
-  #remedies(
-    run: RunRow,
-    events: readonly HistoryEvent[],
-  ): Pick<ResponseOf<"workflow.get">, "failedCalls" | "lostUndos"> {
+  #failedCalls(run: RunRow): string[] {
     const tables = this.#tables;
-    const states =
-      run.state === "failed" && hasFeature(tables, "exactRetry")
-        ? RunCallStates.of(tables, run)
-        : undefined;
-    const failedCalls = states
-      ? failedCallsOf(tables, states).map((call) => states.graph.labelOf(call))
-      : [];
-    const lostUndos = events.some(({ event }) => event === "rewind")
-      ? lostUndosOf(eventsOf(tables, run, true) ?? [], isFinished(run))
-      : [];
-    return {
-      ...(failedCalls.length > 0 && { failedCalls }),
-      ...(lostUndos.length > 0 && { lostUndos }),
-    };
+    if (run.state !== "failed" || run.cancelRequested || !hasFeature(tables, "exactRetry"))
+      return [];
+    const labels = this.histories.memo(run, "failedCalls", () => {
+      const states = RunCallStates.of(tables, run);
+      return states ? failedCallsOf(tables, states).map((call) => states.graph.labelOf(call)) : [];
+    });
+    return [...labels];
   }
 
   #info(run: RunRow, isNewest = false): RunInfo {

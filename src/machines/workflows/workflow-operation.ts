@@ -101,6 +101,8 @@ export function workflowOperation(
     case "workflow.result":
     case "workflow.answer":
     case "workflow.events":
+    case "workflow.items":
+    case "workflow.item":
     case "workflow.list":
     case "workflow.history":
     case "workflow.dryrun":

@@ -122,6 +122,8 @@ export type RetriedCall = {
   readonly key?: "same" | "new" | "newIfChanged";
   /** Present if a new key leaves the call's earlier effect without its undo. */
   readonly losesUndo?: boolean;
+  /** The outermost map that has led to the call, also through a child. */
+  readonly map?: string;
 };
 
 /** The settings of a workflow, as a node stores them. */
@@ -157,13 +159,71 @@ export interface RunFields extends RunInfo {
   readonly warning?: string;
   /** For a failed run: the calls to pass to `retry` as `only`. */
   readonly failedCalls?: readonly string[];
-  /** The calls whose undo can no longer run, because of a retry. */
+  /** The calls whose undo can no longer run, because of a retry, or their map if it has many. */
   readonly lostUndos?: readonly string[];
 }
 
+/** The state of a map's item. {@link ItemCounts} explains each. */
+export type ItemState =
+  | "done"
+  | "failed"
+  | "inProgress"
+  | "dropped"
+  | "undoing"
+  | "undone"
+  | "undoFailed"
+  | "skipped"
+  | "setAside";
+
+/** The progress of a map. A started item has one state. An absent count is 0. */
+export type ItemCounts = {
+  /** All items, with those that have not started. */
+  readonly total: number;
+  /** Their function has returned. */
+  readonly done: number;
+  /** Their function has thrown. */
+  readonly failed: number;
+  /** They have started and not ended. A retry reopens all failed items at once. */
+  readonly inProgress: number;
+  /** A stop has ended them. Their steps show what they had done. */
+  readonly dropped?: number;
+  /** A stop has begun their undos. */
+  readonly undoing?: number;
+  /** All their undos have succeeded. An item without undos keeps its state. */
+  readonly undone?: number;
+  /** One of their undos has failed. */
+  readonly undoFailed?: number;
+  /** The run has gone back past their start, and they have not started again. */
+  readonly skipped?: number;
+  /** A retry has kept their outcomes, and the map has not made them again. */
+  readonly setAside?: number;
+};
+
+/** An item of a map, without its steps. */
+export type ItemInfo = {
+  /** Its key, or else its index. A long one is abbreviated; `item` accepts both forms. */
+  readonly key: string;
+  /** Its name in `only` of a retry, such as `pay/ann`. */
+  readonly name: string;
+  /** Its state. */
+  readonly state: ItemState;
+  /** When it began, in ms since 1970. */
+  readonly startedAtMs: number;
+  /** When its function returned or threw, in ms since 1970. */
+  readonly endedAtMs?: number;
+  /** The name of the call that it waits for, or else of its last one. */
+  readonly call?: string;
+  /** The number of completed attempts of that call. */
+  readonly attempts?: number;
+  /** The error message of the item, of its undo, or of an attempt that will be repeated. */
+  readonly error?: string;
+  /** Pass it to `items` as `after` to get the following items. */
+  readonly cursor: number;
+};
+
 export interface StepFields {
-  /** The type of the call. */
-  readonly type: CallType;
+  /** The type of the call. A `map` stands for all calls of its items. */
+  readonly type: CallType | "map";
   /** The call's name, with the suffix `#2` for the second call of that name. */
   readonly name: string;
   /** `waiting`, or how the call ended. */
@@ -188,6 +248,12 @@ export interface StepFields {
   readonly scope?: string;
   /** The queue of a `task` call. */
   readonly queue?: string;
+  /** The progress of a map, unless it is `skipped`. */
+  readonly items?: ItemCounts;
+  /** The first five items of a map that have failed, or whose undo has. `items` lists all. */
+  readonly failedItems?: readonly ItemInfo[];
+  /** The first five items of a map that are in progress, or are being undone. */
+  readonly openItems?: readonly ItemInfo[];
 }
 
 /** The place of a run's event, and the attempt that it belongs to. */

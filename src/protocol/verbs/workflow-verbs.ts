@@ -27,6 +27,21 @@ import { checkQuestionId, checkRunId, checkedLabel } from "../workflow-names.ts"
 /** A state is stored as its index in this list, so the order must not change. */
 export const runStates = ["running", "waiting", "blocked", "failed", "done", "cancelled"] as const;
 
+export const itemStates = [
+  "done",
+  "failed",
+  "inProgress",
+  "dropped",
+  "undoing",
+  "undone",
+  "undoFailed",
+  "skipped",
+  "setAside",
+] as const;
+
+/** A history stores a map as a scope. */
+export const stepTypes = [...callTypes, "map"] as const;
+
 /** The ways in which a turn can end. Each is encoded as its index in this list. */
 export const runTurnEnds = [
   "hold",
@@ -206,8 +221,43 @@ const info = {
   ).optional(),
 };
 
+const map = text("name of the map, as in steps", {
+  format: (field, label) => checkedLabel(field, label, 2 * limits.callNameMaxBytes),
+  example: "pay",
+});
+
+const item = {
+  key: text("key of the item, or its index if the map has no keys", {
+    format: (field, label) => checkedLabel(field, label, limits.mapKeyMaxBytes),
+    example: "ann",
+  }),
+  name: text("name of the item in ONLY of a retry"),
+  state: choice(itemStates, "state of the item"),
+  startedAtMs: moment("when the item began"),
+  endedAtMs: moment("when its function returned or threw").optional(),
+  call: text("name of the call that it waits for, or else of its last one").optional(),
+  attempts: count("number of completed attempts of that call").optional(),
+  error: text(
+    "error message of the item, of its undo, or of an attempt that is repeated",
+  ).optional(),
+  cursor: count("value to pass as AFTER to list the following items"),
+};
+
+const itemCounts = {
+  total: count("number of items, with those that have not started"),
+  done: count("items whose function has returned"),
+  failed: count("items whose function has thrown"),
+  inProgress: count("items that have started and not ended"),
+  dropped: count("items that a stop has ended").optional(),
+  undoing: count("items whose undos have begun").optional(),
+  undone: count("items whose undos have all succeeded").optional(),
+  undoFailed: count("items with an undo that has failed").optional(),
+  skipped: count("items that have not started again since the run went back").optional(),
+  setAside: count("items that a retry has kept, and that the map has not made again").optional(),
+};
+
 const step = {
-  type: choice(callTypes, "the method of ctx that was called"),
+  type: choice(stepTypes, "the method of ctx that was called"),
   name: text("name of the call, with the suffix #2 for the second call of that name"),
   state: choice(
     ["waiting", "done", "timeout", "failed", "dropped", "skipped", "setAside"],
@@ -229,6 +279,15 @@ const step = {
   ),
   scope: text("name of the scope that the call belongs to").optional(),
   queue: queue.with({ help: "queue of a task" }).optional(),
+  items: object(itemCounts).with({ help: "progress of a map" }).optional(),
+  failedItems: list(
+    object(item),
+    `the first ${limits.mapShownItemsCount} items of a map that have failed, or whose undo has`,
+  ).optional(),
+  openItems: list(
+    object(item),
+    `the first ${limits.mapShownItemsCount} items of a map that are in progress, or are being undone`,
+  ).optional(),
 };
 
 const retryRequest = {
@@ -260,7 +319,7 @@ const retryErrors = [
 
 const retriedCall = {
   ...named,
-  type: step.type,
+  type: awaitedCall.type,
   name: step.name,
   state: choice(["done", "failed", "open"], "state of the call now"),
   effect: choice(
@@ -274,6 +333,7 @@ const retriedCall = {
   losesUndo: flag(
     "present if a new key leaves the call's earlier effect without its undo",
   ).optional(),
+  map: text("name of the outermost map that has led to the call").optional(),
 };
 
 const settings = {
@@ -500,6 +560,38 @@ export const workflowVerbs = defineVerbs(common, {
       ).optional(),
     },
     errors: ["NORUN", "DATAVERSION"],
+  },
+  "workflow.items": {
+    kind: "read",
+    since: "0.7.0",
+    traits: { partition: "id", effect: "none", waits: false, traced: false, level: 4 },
+    help: "List the items of a run's map, in the order in which they have started.",
+    request: {
+      ...named,
+      map,
+      state: item.state.option("STATE", "list only items in this state"),
+      after: count("cursor of the last item on the previous page").option("AFTER"),
+      count: page.count,
+    },
+    response: { items: list(object(item)) },
+    errors: ["NORUN", "RUNSTATE", "DATAVERSION"],
+  },
+  "workflow.item": {
+    kind: "read",
+    since: "0.7.0",
+    traits: { partition: "id", effect: "none", waits: false, traced: false, level: 4 },
+    help: "Show one item of a run's map, with its steps.",
+    request: { ...named, map, key: item.key },
+    response: {
+      item: object({
+        ...item,
+        steps: list(object(step), "the item's steps"),
+        lostUndos: list(step.name, "its calls whose undo can no longer run").optional(),
+      })
+        .with({ help: "absent if no item with this key has started" })
+        .optional(),
+    },
+    errors: ["NORUN", "RUNSTATE", "DATAVERSION"],
   },
   "workflow.result": {
     kind: "read",

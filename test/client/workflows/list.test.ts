@@ -90,7 +90,7 @@ suite("a list of runs with a prefix", () => {
   });
 
   test("fills its page in the shell and in the REPL", async (t) => {
-    const sender = await connectSender({ address: node.address }, "test");
+    const sender = await connectSender({ address: node.address, tls: false }, "test");
     t.after(() => sender.close());
     const verb = must(shellVerbs.find(({ name }) => name === "workflow.list"));
     const { reply } = await new VerbRequests(sender, verb, { workflow: "w", prefix: "ré" }).answer(

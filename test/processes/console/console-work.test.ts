@@ -157,6 +157,42 @@ suite(
       await db.queue("reviews").delete();
     });
 
+    test("shows a map as one row, and retries one of its items and then the others", async () => {
+      const { db, ui } = shared;
+      const payrolls = db.workflows("payroll");
+      const people = [markup, ...Array.from({ length: 29 }, (_, at) => `p${at}`)];
+      const paid: string[] = [];
+      let isFrozen = true;
+      await using _worker = payrolls.work(quiet, (run) =>
+        run.map("pay", people, { key: (name) => name }, (ctx, name, at) =>
+          ctx.step("transfer", () =>
+            isFrozen && at < 27 ? Promise.reject(new FatalError("frozen")) : paid.push(name),
+          ),
+        ),
+      );
+      await assert.rejects(payrolls.result((await payrolls.start(0, { id: "may" })).id));
+      isFrozen = false;
+      await ui.visit("workflows/payroll/may");
+      await ui.seesRows("Items with errors", people.slice(0, 5));
+      await ui.link("and 22 more failed items").click();
+      await ui.link("Next").click();
+      await ui.seesRows("Items", ["p24", "p25"]);
+      await ui.page.getByLabel("Key of an item").fill(markup);
+      await ui.button("Find").click();
+      await ui.button("Retry this item").click();
+      await ui.submit("Retry");
+      await ui.reports("Retrying the run may.");
+      await assert.rejects(payrolls.result("may"), /26 of 30/);
+      assert.deepEqual(paid.slice(3), [markup]);
+      await ui.link("may").click();
+      await ui.button("Retry").click();
+      await ui.page.getByText("and 21 more in the map pay").waitFor();
+      assert.ok(await ui.page.getByRole("checkbox", { name: "pay map" }).isChecked());
+      await ui.submit("Retry");
+      await ui.sees("30 done");
+      assert.deepEqual(paid.toSorted(), people.toSorted());
+    });
+
     test("lists runs newest first, finds them by the start of their id, and cancels and removes one", async () => {
       const { db, ui } = shared;
       const naps = db.workflows(workflow("nap"));

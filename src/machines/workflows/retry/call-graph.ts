@@ -120,7 +120,9 @@ export class CallGraph {
   }
 
   named(label: string): readonly GraphCall[] {
-    const calls = this.#byLabel.get(label) ?? [];
+    // `get` shows the scope of a map with the type `map`.
+    const calls =
+      this.#byLabel.get(label) ?? this.#byLabel.get(label.replace(/^map:/, "scope:")) ?? [];
     const exact = calls.find((call) => qualifiedLabel(call) === label);
     return exact ? [exact] : calls;
   }

@@ -1,5 +1,6 @@
 /** Lists what a retry would do to the calls of a run and of its children. */
 import { limits } from "../../../base/limits.ts";
+import { present } from "../../../base/present.ts";
 import type { RequestOf, ResponseOf } from "../../../protocol/verbs/requests.ts";
 import { isFinished } from "../../../protocol/verbs/workflow-verbs.ts";
 import { labelOfCall } from "../../../protocol/workflow-history.ts";
@@ -22,6 +23,8 @@ interface Visit {
   readonly replaced: "repeat" | "repeatIfChanged" | undefined;
   /** For a worker before version 0.7.0, the node replaces a failed child without cancelling it. */
   readonly maySkipCancel?: boolean;
+  /** The outermost map that has led to the run. */
+  readonly map?: string | undefined;
 }
 
 type Fate = Pick<RetriedCall, "effect" | "key" | "losesUndo">;
@@ -51,16 +54,30 @@ export function dryRun(
       visit.maySkipCancel ?? (visit.plan?.mode === "from" && !visit.states.needsRules3(visit.plan));
     for (const [call, fate] of fatesOf(visit)) {
       const state = visit.states.stateOf(call);
+      const map = visit.map ?? mapAround(visit.states, call);
       if (calls.length === limits.dryRunCallsMaxCount) omitted++;
-      else calls.push({ ...of, type: call.type, name: labelOfCall(call), state, ...fate });
+      else
+        calls.push({
+          ...of,
+          type: call.type,
+          name: labelOfCall(call),
+          state,
+          ...fate,
+          ...present({ map }),
+        });
       const child = fate.effect === "keepOrSetAside" ? undefined : visit.states.childOf(call);
       const inner = child && RunCallStates.of(tables, child);
-      if (inner !== undefined) visits.push(visitOfChild(inner, fate, maySkipCancel));
+      if (inner !== undefined) visits.push({ ...visitOfChild(inner, fate, maySkipCancel), map });
     }
   }
   const isLate = run.deadlineAtMs !== 0 && run.deadlineAtMs <= nowMs && !run.cancelRequested;
   const warning = "the run is past its timeout, so a retry cancels it and undoes its steps";
   return { calls, omitted, ...(isLate && { warning }) };
+}
+
+function mapAround({ graph }: RunCallStates, call: GraphCall): string | undefined {
+  const map = graph.scopesOf(call).findLast(({ key }) => graph.maps.isIndexed.has(key));
+  return map && labelOfCall(map);
 }
 
 function visitOfChild(states: RunCallStates, { effect, key }: Fate, maySkipCancel: boolean): Visit {

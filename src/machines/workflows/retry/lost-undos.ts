@@ -6,12 +6,11 @@ import {
   type HistoryEvent,
   callOfKey,
   keyOfCall,
-  labelOfCall,
   undoOfCall,
 } from "../../../protocol/workflow-history.ts";
 
 /** A cancel undoes what is set aside, so that is lost only once the run has finished. */
-export function lostUndosOf(events: readonly HistoryEvent[], isFinished: boolean): string[] {
+export function lostUndosOf(events: readonly HistoryEvent[], isFinished: boolean): CallName[] {
   const lost = new Set<string>();
   /** Calls that may have acted. Their next execution with the same key takes over the effect. */
   const pending = new Map<string, string>();
@@ -27,7 +26,7 @@ export function lostUndosOf(events: readonly HistoryEvent[], isFinished: boolean
   const setAside = isFinished
     ? [...pending.values(), ...undoableAt(events, [...new HistoryOrder(events).kept.keys()])]
     : [];
-  return [...new Set([...lost, ...setAside].map((key) => labelOfCall(callOfKey(key))))];
+  return [...lost, ...setAside].map(callOfKey);
 }
 
 /** The same for a call and for its undo. */

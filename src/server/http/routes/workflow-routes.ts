@@ -27,6 +27,8 @@ export function workflowRoutes(requests: Requests): readonly Route[] {
     }),
     route("workflow.list", `GET ${runs}`),
     route("workflow.get", `GET ${run}`),
+    route("workflow.items", `GET ${run}/items`),
+    route("workflow.item", `GET ${run}/item`),
     route("workflow.result", `GET ${run}/result`, "Get the result of a run", {
       description:
         "With waitMs, blocks until the run is done, failed or cancelled. The HTTP status is 200 in every state.",
