@@ -1,4 +1,4 @@
-/** The demo shop's queues, workflow, sessions and records. Finished work expires within minutes. */
+/** The demo shop's queues, workflows, sessions and records. Finished work expires in minutes. */
 import { json, queue, records, session, workflow } from "../../index.ts";
 
 export interface Order {
@@ -8,6 +8,7 @@ export interface Order {
 }
 
 export const order = workflow("order", { input: json<Order>(), keep: "10m" });
+export const payout = workflow("payout", { input: json<string[]>(), keep: "10m" });
 
 const letter = json<{ to: string; subject: string }>();
 export const emails = queue("emails", { schema: letter, maxDeliveries: 3, keep: "10m" });

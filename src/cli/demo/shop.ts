@@ -2,7 +2,8 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { connect, type Truba, TrubaError } from "../../index.ts";
 import { changeOffer, visit } from "./customers.ts";
-import { cart, emails, order, reminders, reports, returns } from "./definitions.ts";
+import { cart, emails, order, payout, reminders, reports, returns } from "./definitions.ts";
+import { payGrowers, startPayout } from "./payouts.ts";
 import { Services } from "./services.ts";
 import { workers } from "./workers.ts";
 
@@ -24,7 +25,7 @@ export async function openShop(
   { token, onError }: ShopOptions,
 ): Promise<() => Promise<void>> {
   const db = await connect(addresses, { name: "shop", ...(token !== undefined && { token }) });
-  const hasNames = await setUp(db).catch(async (error: unknown) => {
+  const isCurrent = await setUp(db).catch(async (error: unknown) => {
     await db.close();
     throw error;
   });
@@ -37,13 +38,17 @@ export async function openShop(
       await sleep(typeof pause === "number" ? pause : pause(count), undefined, { ref: false });
     }
   };
-  const named = (name: string) => (hasNames ? { name } : {});
+  const named = (name: string) => (isCurrent ? { name } : {});
   const shop = { db, services: new Services(), named };
   // A worker stops when its queue is deleted, so recreate the queues and restart the workers.
   for (const start of workers(shop)) void repeat(2_000, () => start().finished());
   void repeat(10_000, () => createQueues(db));
   void repeat(betweenVisits, (count) => visit(shop, count));
   void repeat(betweenOffers, () => changeOffer(db));
+  if (isCurrent) {
+    void repeat(2_000, () => payGrowers(shop).finished());
+    void repeat(60_000, (count) => startPayout(shop, count));
+  }
   void repeat(30_000, () => dropOldFailures(db));
   return () => {
     closing.abort();
@@ -51,7 +56,7 @@ export async function openShop(
   };
 }
 
-/** Resolves with false on the data of an older version, whose feature level has no task names. */
+/** Resolves with false on the data of an older version, whose level has no task names or maps. */
 async function setUp(db: Truba): Promise<boolean> {
   await createQueues(db);
   await db.sessions(cart).create({ alter: true });
@@ -81,9 +86,9 @@ async function createQueues(db: Truba): Promise<void> {
 
 /** Removes old failed work, which would otherwise pile up in an unattended demo. */
 async function dropOldFailures(db: Truba): Promise<void> {
-  const runs = await db.workflows(order).list({ state: "failed" });
-  for (const { id } of surplus(runs, (run) => run.createdAtMs))
-    await db.workflows(order).remove(id);
+  for (const runs of [db.workflows(order), db.workflows(payout)])
+    for (const { id } of surplus(await runs.list({ state: "failed" }), (run) => run.createdAtMs))
+      await runs.remove(id);
   const carts = await db.sessions(cart).list({ state: "dead" });
   for (const { session } of surplus(carts, (each) => each.createdAtMs))
     await db.sessions(cart).remove(session);

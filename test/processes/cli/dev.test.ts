@@ -65,6 +65,12 @@ suite("truba dev", { skip: notBuilt || noTerminal }, () => {
       await emails.revive({ task });
       await emails.result(task, patience);
 
+      const payouts = db.workflows("payout");
+      const payout = must((await payouts.list({ newest: true })).at(-1)).id;
+      await assert.rejects(payouts.result(payout, patience), /3 of 40 items/);
+      await payouts.retry(payout);
+      assert.equal(await payouts.result(payout, patience), "paid 40 growers");
+
       await db.queue("reminders").delete();
       assert.equal(await orders.result(id, patience), "shipped");
     }
