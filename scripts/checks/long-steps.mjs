@@ -60,6 +60,7 @@ export const rounds = {
   handlers: { command: "test/long/handlers/main.ts --rounds #", size: [1, 10] },
   attempts: { command: "test/long/attempts/main.ts --tasks #", size: [1_000, 10_000] },
   workflows: { command: "test/long/workflows/main.ts --runs # --seed @", size: [500, 10_000] },
+  payroll: { command: "test/long/workflows/main.ts --payroll #", size: [10_000, 10_000] },
   "workflows-spread": {
     command: "test/long/workflows/main.ts --runs # --seed @ --spread",
     size: [500, 10_000],

@@ -154,10 +154,13 @@ async function workflows({ truba, db, tag, onError }: LoadContext): Promise<Lane
   const reviews = truba.queue(`${tag}reviews`);
   await db.queue(reviews).create();
   const reviewer = db.queue(reviews).work({ onError }, () => {});
-  const worker = runs.work({ onError }, async (context, input) => {
+  const torn = new Error("the paper is torn");
+  const unlessTorn = (error: unknown) => error === torn || onError(error);
+  const worker = runs.work({ onError: unlessTorn }, async (context, input) => {
     const copy = await context.step("copy", () => input);
     await context.sleep(1);
-    // One run in sixteen also has output, a task, a failed child, and a scope that stops a wait.
+    // One run in sixteen also has output, a task, a failed child, a scope that stops a wait, and
+    // a map, one of whose items has a counted attempt and then fails.
     if (context.id.endsWith("0")) {
       await context.step("say", ({ emit }) => emit(copy.slice(0, 100)));
       await context.task("review", reviews, "text");
@@ -165,6 +168,12 @@ async function workflows({ truba, db, tag, onError }: LoadContext): Promise<Lane
       await context.scope("reply", { timeout: "1h" }, (inner) =>
         Promise.race([inner.waitFor("reply"), inner.waitFor("never")]),
       );
+      const quickly = { attempts: 3, backoff: { first: 1, max: 1 } };
+      await context
+        .map("pack", [0, 1, 2], (inner, item) =>
+          inner.step("wrap", () => item || Promise.reject(torn), quickly),
+        )
+        .catch(() => {});
     }
     if (context.id.endsWith("1")) await context.answer("echo", (value) => value);
     return copy.slice(0, 100);

@@ -1,14 +1,16 @@
 /**
  * Sagas under kills of workers and nodes, with a deploy of changed code in the middle. With
- * `--signals`, conversations instead: embedded, unless an engine is named.
+ * `--signals`, conversations instead: embedded, unless an engine is named. With `--payroll`, one map
+ * in a shared directory.
  *
  *     npm run build && node --import tsx test/long/workflows/main.ts
- *         [--runs 10000 | --signals SECONDS] [--seed N] [--spread | --postgres]
+ *         [--runs 10000 | --signals SECONDS | --payroll PEOPLE] [--seed N] [--spread | --postgres]
  */
 import assert from "node:assert/strict";
 import { parseArgs } from "node:util";
 import { noPostgres, PostgresServer } from "../../support/postgres/postgres-server.ts";
 import { wholeNumber } from "../flags.ts";
+import { payrollRound } from "./payroll-round.ts";
 import { signalRounds } from "./signal-rounds.ts";
 import { workflowRounds } from "./workflow-rounds.ts";
 
@@ -16,6 +18,7 @@ const { values } = parseArgs({
   options: {
     runs: { type: "string", default: "10000" },
     signals: { type: "string" },
+    payroll: { type: "string" },
     seed: { type: "string", default: String(Math.floor(Date.now() / 1_000)) },
     spread: { type: "boolean", default: false },
     postgres: { type: "boolean", default: false },
@@ -25,7 +28,9 @@ const { values } = parseArgs({
 const runs = wholeNumber(values, "runs", { min: 100 });
 const seed = wholeNumber(values, "seed");
 assert.ok(!(values.spread && values.postgres), "choose either --spread or --postgres");
-if (values.postgres && noPostgres !== false) console.log(`skipped: ${noPostgres}`);
+if (values.payroll !== undefined)
+  console.log(await payrollRound(wholeNumber(values, "payroll", { min: 1_000 })));
+else if (values.postgres && noPostgres !== false) console.log(`skipped: ${noPostgres}`);
 else {
   console.log(`seed ${seed}`);
   await using server = values.postgres ? await PostgresServer.create() : undefined;
