@@ -144,6 +144,7 @@ export const featureLevels = {
   largeHistories: 4,
   /** `workflow.ask`, and the replies in a turn. */
   questions: 4,
+  keepFailed: 4,
   /** A retry keeps the calls that it need not repeat: `only`, dry runs, and unreceived failures. */
   exactRetry: 4,
   /** `ctx.map`: its compact records, and the note with the attempts that have no record. */

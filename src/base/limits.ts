@@ -234,6 +234,8 @@ export const limits = {
   historiesKeepDefaultBytes: 4_194_304,
   /** Default retention time of a finished run's id and result: one day. */
   runKeepDefaultMs: 86_400_000,
+  /** Minimum time for which `keepFailed` keeps a run, so that waiting clients get its error. */
+  failedKeepMinMs: 1_000,
   /** Maximum unconsumed signals per run. */
   runSignalsMaxCount: 1_024,
   /** Maximum total size of a run's unconsumed signals. */

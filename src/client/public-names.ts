@@ -115,6 +115,7 @@ export {
   type WithQuestions,
   workflow,
   type WorkflowDefinition,
+  type KeepFailed,
   type WorkflowOptions,
   type WorkflowTypes,
   type WorkflowValue,

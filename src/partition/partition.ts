@@ -203,7 +203,9 @@ export class Partition implements ProposalTarget {
     this.#stack.notices.logsWarnings = () => this.ledTerm > 0;
     this.#taskWarnings = new TaskWarnings(parts);
     this.#stack.workflows.reads.histories.cache = parts.shownHistories;
-    this.#stack.workflows.events.listener = (workflow, event) => {
+    this.#stack.workflows.events.listener = (workflow, event, id) => {
+      if (event === "expired" && this.ledTerm > 0)
+        parts.runCounters?.maybeWarnOfExpiry({ workflow, id }, parts.logger);
       if (event === "deleted") parts.runCounters?.forget(workflow);
       else if (this.ledTerm > 0) parts.runCounters?.add(workflow, event);
     };

@@ -4,6 +4,9 @@ import { limits } from "../base/limits.ts";
 /** Begins the reason of a task that is dead although its handler has finished. Rows depend on it. */
 export const unstoredResult = "its result cannot be stored";
 
+/** Precedes the list of what a stop has left, in the error of a run. Rows depend on it. */
+export const notUndoneHeading = "; not undone: ";
+
 /** Causes nested deeper than this are omitted, which also guards against cycles. */
 const causesMaxDepth = 4;
 

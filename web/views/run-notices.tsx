@@ -30,7 +30,11 @@ export function RunNotices({ run }: { run: RunDetails }) {
             " — The run continues when a worker has code that matches its history."}
         </Notice>
       )}
-      {run.warning !== undefined && <Notice>Overdue: {run.warning}.</Notice>}
+      {run.warning !== undefined && (
+        <Notice>
+          {run.state === "failed" ? "Note" : "Overdue"}: {run.warning}.
+        </Notice>
+      )}
       {hasDryRun && failedCalls.length > 0 && (
         <Notice mild>
           {counted(failedCalls.length, "call")} failed:{" "}

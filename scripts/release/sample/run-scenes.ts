@@ -70,6 +70,20 @@ export const runScenes: Readonly<Record<string, Scene>> = {
     log.call("workflow.turn", { ...take(log, "r", takenKind(workflow, 1, true)), next: "restart" });
     take(log, "r");
   },
+  "failed runs that expire"(log) {
+    log.needLevel(4);
+    for (const id of ["spared", "by count", "by age"])
+      log.call("workflow.turn", { ...begin(log, id), ...failed });
+    log.call("workflow.signal", { ...named("spared"), name: "go" });
+    log.call("workflow.define", {
+      workflow,
+      keepFailedMs: 60_000,
+      keepFailedCount: 1,
+      alter: true,
+    });
+    log.pass(5_000);
+    log.pass(hourMs);
+  },
   "a restart in parts"(log) {
     log.needLevel(4);
     const held = begin(log, "r");

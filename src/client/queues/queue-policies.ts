@@ -118,12 +118,21 @@ export function restoredDefaults(caller: Caller): QueuePolicies {
 
 function keepDeadOf(keepDead: KeepDead | null, of: string): QueuePolicies {
   if (keepDead === null) return { keepDeadMs: null, keepDeadCount: null };
-  const given =
-    typeof keepDead === "object" ? optionsOf(keepDead, keepNames, `keepDead ${of}`) : {};
-  const keepDeadMs = optionalMs(given.for, `keepDead.for ${of}`) ?? null;
-  const keepDeadCount = given.count ?? null;
-  if ((keepDeadMs ?? keepDeadCount) !== null) return { keepDeadMs, keepDeadCount };
-  const text = `keepDead ${of} is ${shown(keepDead)}; it needs for or count, as in { for: "7d", count: 1000 }`;
+  const { forMs = null, count = null } = keepLimitsOf(keepDead, "keepDead", of);
+  return { keepDeadMs: forMs, keepDeadCount: count };
+}
+
+/** Checks `keepDead`, or a workflow's `keepFailed`. Throws TrubaError BADVALUE. */
+export function keepLimitsOf(
+  keep: KeepDead,
+  name: string,
+  of: string,
+): { readonly forMs: number | undefined; readonly count: number | undefined } {
+  const given = typeof keep === "object" ? optionsOf(keep, keepNames, `${name} ${of}`) : {};
+  const forMs = optionalMs(given.for, `${name}.for ${of}`);
+  const count = given.count ?? undefined;
+  if ((forMs ?? count) !== undefined) return { forMs, count };
+  const text = `${name} ${of} is ${shown(keep)}; it needs for or count, as in { for: "7d", count: 1000 }`;
   throw new TrubaError("BADVALUE", text);
 }
 

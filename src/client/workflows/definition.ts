@@ -9,6 +9,7 @@ import type { WorkflowSettings } from "../../protocol/results/workflow-results.t
 import { type Duration, optionalDelayMs, optionalMs } from "../duration.ts";
 import { jsonText } from "../json-value.ts";
 import { nameGiven, type NamesOf, optionsOf } from "../options.ts";
+import { keepLimitsOf } from "../queues/queue-policies.ts";
 import { SchemaValues } from "../values.ts";
 
 export type Schema = StandardSchemaV1 | undefined;
@@ -116,12 +117,27 @@ export interface WorkflowOptions<
    */
   readonly keepBytes?: number;
   /**
+   * Removes failed runs after a time or beyond a count, as in `{ for: "7d" }`. Default: they stay.
+   *
+   * Like `remove`, it frees the id and undoes nothing. It spares a run with unconsumed signals or an
+   * incomplete undo, and a child whose parent may still retry or cancel it. Needs feature level 4.
+   */
+  readonly keepFailed?: KeepFailed;
+  /**
    * The history size in bytes, up to 14 MiB, beyond which a run fails before its next call. A higher
    * value also allows more than 4,096 calls. Default 4 MiB.
    */
   readonly maxBytes?: number;
   /** How long a worker may go without a heartbeat before it loses its runs. Default 30 s. */
   readonly silence?: Duration;
+}
+
+/** Limits for the failed runs of a workflow. Those that failed first are removed. Give one or both. */
+export interface KeepFailed {
+  /** How long a run is kept after its last failure. Default: no limit. */
+  readonly for?: Duration;
+  /** How many failed runs each partition keeps. Default: no limit. */
+  readonly count?: number;
 }
 
 type AnyOptions = WorkflowOptions<Schema, Schema, Schemas, Schema, QuestionSchemas>;
@@ -136,6 +152,7 @@ const workflowNames: NamesOf<AnyOptions> = {
   version: true,
   keep: true,
   keepBytes: true,
+  keepFailed: true,
   maxBytes: true,
   silence: true,
 };
@@ -212,10 +229,23 @@ export function workflow<
   const given = optionsOf<AnyOptions>(options, workflowNames, of);
   const { signals, version = 1, keepBytes, maxBytes, eventsBytes } = given;
   const keepMs = optionalMs(given.keep, `keep of ${of}`);
+  const failed =
+    given.keepFailed === undefined
+      ? undefined
+      : keepLimitsOf(given.keepFailed, "keepFailed", `of ${of}`);
   const silenceMs = optionalMs(given.silence, `silence of ${of}`);
   return {
     name,
-    settings: present({ version, keepMs, keepBytes, maxBytes, silenceMs, eventsBytes }),
+    settings: present({
+      version,
+      keepMs,
+      keepBytes,
+      maxBytes,
+      silenceMs,
+      eventsBytes,
+      keepFailedMs: failed?.forMs,
+      keepFailedCount: failed?.count,
+    }),
     input: new WorkflowValue(given.input, `the input of ${of}`),
     result: new WorkflowValue(given.result, `the result of ${of}`),
     events: new WorkflowValue(given.events, `an event of ${of}`),

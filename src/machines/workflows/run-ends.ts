@@ -56,6 +56,7 @@ export class RunEnds {
     const kept = state === "failed" ? run : this.#withoutSession(run, moment);
     const ended = { ...kept, state, endedAtMs: moment.timestamp };
     runs.put(ended.extension.isAwaited ? extended(ended, { isAwaited: false }) : ended);
+    if (state !== "failed") this.#tables.failed.releaseChildren(ended);
     this.#releaseOthers(ended, moment);
     if (isFinished(ended)) this.#dropOldHistories(ended);
     return ended;
@@ -100,9 +101,19 @@ export class RunEnds {
     const children = index.handledBy(run.number);
     for (const child of children)
       runs.put({ ...must(runs.get(child)), isHandled: false, expiresAtMs });
+    const sparedCount = this.#tables.failed.releaseChildren(run);
     const retiresNumbers = hasFeature(this.#tables, "outputBases");
     const eventRows = output.remove(run, { retiresNumbers });
-    return 1 + (session ?? run).recordsCount + children.length + eventRows;
+    return 1 + (session ?? run).recordsCount + children.length + sparedCount + eventRows;
+  }
+
+  /** Handles the run that is due by `keepFailed`, and returns the number of rows changed. */
+  expireFailed(moment: Moment): number {
+    const { failed, events, workflows } = this.#tables;
+    const run = failed.takeDue();
+    if (run === undefined) return 1;
+    events.report(workflows.nameOf(run.kind), "expired", run.id);
+    return this.remove(run, moment);
   }
 
   /** Removes a slice of the finished runs, and then the workflow. With `next`, some are left. */

@@ -2,11 +2,12 @@
 import type { UndoList } from "../../state/undo-list.ts";
 
 export const runEnds = ["done", "failed", "cancelled"] as const;
-export type RunEvent = "started" | (typeof runEnds)[number];
+/** `expired` is a removal by `keepFailed`. Only it comes with the id of its run. */
+export type RunEvent = "started" | "expired" | (typeof runEnds)[number];
 
 export class RunEvents {
   /** Called during apply. `deleted` is about the workflow itself. */
-  listener: ((workflow: string, event: RunEvent | "deleted") => void) | undefined;
+  listener: ((workflow: string, event: RunEvent | "deleted", id: string) => void) | undefined;
   readonly #undo: UndoList;
 
   constructor(undo: UndoList) {
@@ -14,8 +15,8 @@ export class RunEvents {
   }
 
   /** An event in a group is reported only if the group commits. */
-  report(workflow: string, event: RunEvent | "deleted"): void {
-    const settle = (): void => this.listener?.(workflow, event);
+  report(workflow: string, event: RunEvent | "deleted", id = ""): void {
+    const settle = (): void => this.listener?.(workflow, event, id);
     if (this.#undo.active) this.#undo.note({ undo() {}, settle }, 0, 0);
     else settle();
   }

@@ -237,6 +237,7 @@ export class RunLifecycle {
       hasTimedOut: false,
       mustConsume: false,
       isHandled: false,
+      isSpared: false,
       id,
       extension: start.isGrouped
         ? { ...noExtension, groupPlace, delayEndsAtMs: dueAtMs }

@@ -186,6 +186,9 @@ export class RunReads {
     const former = errorOfCancelled(this.#tables.notes.formerError(run), false);
     if (former !== undefined)
       warnings.push(`the previous run with this id was cancelled, and ${former.message}`);
+    const spared = run.isSpared ? this.#tables.failed.whySpared(run) : undefined;
+    if (spared !== undefined)
+      warnings.push(`keepFailed does not remove this run, because ${spared}`);
     return warnings.join("; also, ") || undefined;
   }
 

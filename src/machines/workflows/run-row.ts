@@ -12,7 +12,7 @@
  *                      44  u32 restarts               76  u8  state
  *                      77  u8  flags (1 cancel requested, 2 final; from feature level 3 on:
  *                              4 has a deadline, 8 timed out, 16 must consume, 32 handled,
- *                              64 has an extension)
+ *                              64 has an extension; from level 4 on: 128 spared)
  *                      78      id, [extension], [f64 deadline]
  *     an extension      0  u8  flags (1 has gone back, 2 awaited; from feature level 4 on:
  *                              4 needs rules 3, 8 replaceable, 16 follows a cancel,
@@ -45,6 +45,7 @@ const flags = {
   mustConsume: 16,
   handled: 32,
   extension: 64,
+  spared: 128,
 } as const;
 const extensionBytes = 26;
 
@@ -122,6 +123,8 @@ export interface RunRow {
   readonly mustConsume: boolean;
   /** The run has failed, and its parent's code has received the error. */
   readonly isHandled: boolean;
+  /** The run has failed, and `keepFailed` has passed it over (`failed-runs.ts`). */
+  readonly isSpared: boolean;
   readonly id: string;
   readonly extension: RunExtension;
 }
@@ -150,6 +153,7 @@ export type IndexedRun = Pick<
   | "bytes"
   | "parent"
   | "isHandled"
+  | "isSpared"
   | "extension"
 >;
 
@@ -260,6 +264,7 @@ export class RunRows {
     buffer[body + 76] = runStates.indexOf(run.state);
     buffer[body + 77] =
       (run.cancelRequested ? flags.cancelRequested : 0) |
+      (run.isSpared ? flags.spared : 0) |
       (run.isFinal ? flags.final : 0) |
       (run.deadlineAtMs === 0 ? 0 : flags.deadline) |
       (run.hasTimedOut ? flags.timedOut : 0) |
@@ -289,6 +294,7 @@ export class RunRows {
       expiresAtMs: buffer.readDoubleLE(body + 16),
       deadlineAtMs: hasDeadline ? buffer.readDoubleLE(this.#runs.bodyEnd(address) - 8) : 0,
       parent: buffer.readDoubleLE(body + 24),
+      isSpared: (set & flags.spared) !== 0,
       isHandled: (set & flags.handled) !== 0,
       kind: buffer.readUInt32LE(body + 36),
       bytes: buffer.readUInt32LE(body + 68),
@@ -341,6 +347,7 @@ export class RunRows {
       inputChecksum: buffer.readUInt32LE(body + 72),
       state,
       cancelRequested: (set & flags.cancelRequested) !== 0,
+      isSpared: (set & flags.spared) !== 0,
       isFinal: (set & flags.final) !== 0,
       hasTimedOut: (set & flags.timedOut) !== 0,
       mustConsume: (set & flags.mustConsume) !== 0,

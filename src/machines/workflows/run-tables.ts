@@ -5,6 +5,7 @@ import type { SessionTables } from "../sessions/session-read.ts";
 import type { SessionRow } from "../sessions/session-row.ts";
 import type { CarriedParts } from "./carried-parts.ts";
 import type { QuestionRows } from "./questions/question-rows.ts";
+import type { FailedRuns } from "./failed-runs.ts";
 import type { RunName } from "./run-errors.ts";
 import type { RunEvents } from "./run-events.ts";
 import type { RunGroups } from "./run-groups.ts";
@@ -23,6 +24,7 @@ export interface RunTables {
   readonly index: RunIndex;
   readonly groups: RunGroups;
   readonly output: RunOutput;
+  readonly failed: FailedRuns;
   readonly carried: CarriedParts;
   readonly events: RunEvents;
 }

@@ -268,6 +268,7 @@ export class RunTurns {
     const { notes, output } = this.#tables;
     output.endHistory(run);
     const kept = notes.signals(run).filter((each) => isFromUser(each) || each.type === "cancel");
+    this.#tables.failed.releaseChildren(run);
     return {
       ...notes.replaceSignals(run, kept),
       state: "running",

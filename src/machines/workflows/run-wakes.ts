@@ -61,7 +61,14 @@ export class RunWakes {
     const revived = this.#sessionLife.revive(sessionOf(this.#tables, run), moment);
     assert(revived.kind === "session", "the session of a failed run is not dead");
     this.#tables.notes.setOutcome(run, undefined);
-    const open = { ...run, endedAtMs: 0, expiresAtMs: 0, isFinal: false, isHandled: false };
+    const open = {
+      ...run,
+      endedAtMs: 0,
+      expiresAtMs: 0,
+      isFinal: false,
+      isHandled: false,
+      isSpared: false,
+    };
     if (run.extension.groupPlace === "none" || this.#tables.groups.first(run) === 0)
       return this.#put(open, "running");
     return this.suspend(extended(open, { groupPlace: "retried" }));

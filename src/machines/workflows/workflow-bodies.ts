@@ -3,7 +3,8 @@
  * of the body, and is empty if there is no value.
  *
  *     define           text workflow, u8 1 to alter, f64 version, f64 keep ms, f64 keep bytes,
- *                      f64 maximum bytes, f64 silence ms, [f64 events bytes]
+ *                      f64 maximum bytes, f64 silence ms, the later settings: [f64 events bytes,
+ *                      [from feature level 4 on: f64 keep failed ms, [f64 keep failed count]]]
  *     start            text traceparent, text workflow, text id (empty = none), text tag,
  *                      u8 flags (1 create, 2 timed, 4 grouped by its tag), u32 version,
  *                      u32 checksum of the input, f64 parent, [f64 delay ms, f64 timeout ms], JSON
@@ -125,11 +126,32 @@ interface HeldTurn extends SessionId {
 }
 
 export function writeDefinition(writer: OperationWriter, definition: Definition): void {
-  const { version, keepMs, keepBytes, maxBytes, silenceMs, eventsBytes } = definition.settings;
+  const { version, keepMs, keepBytes, maxBytes, silenceMs } = definition.settings;
   writer.shortAscii(definition.workflow);
   writer.u8(+definition.alters);
   for (const value of [version, keepMs, keepBytes, maxBytes, silenceMs]) writer.f64(value);
-  if (eventsBytes !== undefined) writer.f64(eventsBytes);
+  for (const value of laterSettings(definition.settings)) writer.f64(value);
+}
+
+const laterNames = ["eventsBytes", "keepFailedMs", "keepFailedCount"] as const;
+
+/** The optional settings up to the last one that is set. Infinity stands for an absent one. */
+export function laterSettings(settings: WorkflowSettings): number[] {
+  const values = laterNames.map((name) => settings[name] ?? Infinity);
+  return values.slice(0, values.findLastIndex(Number.isFinite) + 1);
+}
+
+/** The inverse of {@link laterSettings}. It reads the values in order. */
+export function laterSettingsOf(
+  count: number,
+  read: (at: number) => number,
+): Partial<Record<(typeof laterNames)[number], number>> {
+  const settings: ReturnType<typeof laterSettingsOf> = {};
+  for (let at = 0; at < count; at++) {
+    const value = read(at);
+    if (value < Infinity) settings[must(laterNames[at])] = value;
+  }
+  return settings;
 }
 
 export function readDefinition(operation: OperationReader): Definition {
@@ -142,7 +164,7 @@ export function readDefinition(operation: OperationReader): Definition {
       keepBytes: operation.f64(),
       maxBytes: operation.f64(),
       silenceMs: operation.f64(),
-      ...(operation.at < operation.end && { eventsBytes: operation.f64() }),
+      ...laterSettingsOf((operation.end - operation.at) / 8, () => operation.f64()),
     },
   };
 }

@@ -272,6 +272,9 @@ function defineOperation(request: RequestOf<"workflow.define">): Operation {
     settings: { ...workflowDefaults, ...present(given) },
   };
   const encode = (writer: OperationWriter): void => writeDefinition(writer, definition);
-  const level = levelOfFeatures(given.eventsBytes !== undefined && "runEvents");
+  const level = levelOfFeatures(
+    given.eventsBytes !== undefined && "runEvents",
+    (given.keepFailedMs ?? given.keepFailedCount) !== undefined && "keepFailed",
+  );
   return { code: operationCodes.workflowDefine, slot: 0, level, encode };
 }

@@ -3,9 +3,9 @@
  *
  *     key of a row     u32 number of the kind
  *     body of a row    f64 version, f64 keep ms, f64 keep bytes,
- *                      [f64 number of the last operation that altered it, [f64 events bytes]]
+ *                      [f64 number of the last operation that altered it, the later settings]
  *
- * The parts in brackets need feature level 3.
+ * The part in brackets needs feature level 3. The later settings are in `workflow-bodies.ts`.
  */
 import { supports } from "../../base/feature-level.ts";
 import { limits } from "../../base/limits.ts";
@@ -18,6 +18,7 @@ import type { Outcome } from "../outcome.ts";
 import { type TableSlots, sharedSettings } from "../row-slots.ts";
 import { kindOfClient } from "../sessions/kinds.ts";
 import type { SessionTables } from "../sessions/session-read.ts";
+import { laterSettings, laterSettingsOf } from "./workflow-bodies.ts";
 
 const tableId = 36;
 const keyBytes = 4;
@@ -30,6 +31,10 @@ export class WorkflowRows {
   constructor(state: State, sessions: SessionTables) {
     this.#table = state.addMovableTable(tableId);
     this.#sessions = sessions;
+  }
+
+  set onChange(hook: () => void) {
+    this.#table.onChange = hook;
   }
 
   slots(): TableSlots {
@@ -60,15 +65,16 @@ export class WorkflowRows {
       keepBytes: this.#table.f64(address, 16),
       maxBytes: maxBytes - limits.historyReserveBytes,
       silenceMs,
-      ...(this.#bytesOf(address) > 32 && { eventsBytes: this.#table.f64(address, 32) }),
+      ...laterSettingsOf((this.#bytesOf(address) - 32) / 8, (at) =>
+        this.#table.f64(address, 32 + 8 * at),
+      ),
     };
   }
 
   eventsBytes(kind: number): number {
     const address = this.#table.find(this.#keyOf(kind), 0, keyBytes);
-    return this.#bytesOf(address) > 32
-      ? this.#table.f64(address, 32)
-      : limits.runEventsDefaultBytes;
+    const stored = this.#bytesOf(address) > 32 ? this.#table.f64(address, 32) : Infinity;
+    return stored < Infinity ? stored : limits.runEventsDefaultBytes;
   }
 
   /** The number of the operation with which a worker last started, or 0. */
@@ -102,9 +108,10 @@ export class WorkflowRows {
     });
     const outcome = kinds.create(kind, true, (number) => index.isUsed(number));
     if (outcome.kind === "error") return outcome;
-    const { version, keepMs, keepBytes, eventsBytes } = settings;
+    const { version, keepMs, keepBytes } = settings;
+    const later = laterSettings(settings);
     const values = [version, keepMs, keepBytes];
-    if (eventsBytes !== undefined) values.push(alteredBy ?? 0, eventsBytes);
+    if (later.length > 0) values.push(alteredBy ?? 0, ...later);
     else if (alters && supports(context.level(), "lastWorkerStart")) values.push(alteredBy);
     const address = this.#table.prepare(this.#keyOf(kind.number), 0, keyBytes, 8 * values.length);
     const buffer = this.#table.slab.buffer(address);

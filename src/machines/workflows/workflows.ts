@@ -18,6 +18,7 @@ import type { SessionId } from "../sessions/session-id.ts";
 import type { SessionRow } from "../sessions/session-row.ts";
 import type { SessionMachine } from "../sessions/sessions.ts";
 import { CarriedParts, readCarriedPart } from "./carried-parts.ts";
+import { FailedRuns } from "./failed-runs.ts";
 import { readOutput } from "./output-operation.ts";
 import { readQuestion, readQuestionName } from "./questions/ask-operation.ts";
 import { QuestionRows } from "./questions/question-rows.ts";
@@ -79,6 +80,7 @@ export class WorkflowMachine implements TimedMachine, RunLayer {
       index,
       groups,
       output,
+      failed: new FailedRuns(state.heap, { workflows, runs, notes }),
       carried: new CarriedParts(state),
       events: this.events,
       questions: this.questions,
@@ -221,6 +223,7 @@ export class WorkflowMachine implements TimedMachine, RunLayer {
       deadlines.first(),
       this.receipts.nextDue(),
       this.questions.nextDue(),
+      this.#tables.failed.nextDue(),
     );
   }
 
@@ -237,6 +240,8 @@ export class WorkflowMachine implements TimedMachine, RunLayer {
     }
     while (rows < maxRows && index.expiries.first() <= moment.timestamp)
       rows += this.#life.ends.remove(must(runs.get(index.expiries.first(1))), moment);
+    while (rows < maxRows && this.#tables.failed.nextDue() <= moment.timestamp)
+      rows += this.#life.ends.expireFailed(moment);
     return rows;
   }
 
@@ -279,6 +284,8 @@ export class WorkflowMachine implements TimedMachine, RunLayer {
     const { runs, index, groups } = this.#tables;
     const run = runs.indexed(address);
     index[change](run);
+    if (run.state === "failed")
+      this.#tables.failed.index(run, change === "enter" ? "add" : "delete");
     if (run.extension.groupPlace !== "none") groups[change](runs.read(address));
   }
 

@@ -140,6 +140,10 @@ export type WorkflowSettings = {
   readonly silenceMs: number;
   /** The size of the events that one run keeps; absent = 1 MiB. */
   readonly eventsBytes?: number;
+  /** How long a failed run is kept; absent = no limit. */
+  readonly keepFailedMs?: number;
+  /** How many failed runs each partition keeps; absent = no limit. */
+  readonly keepFailedCount?: number;
 };
 
 export interface RunFields extends RunInfo {

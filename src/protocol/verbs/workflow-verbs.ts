@@ -357,6 +357,13 @@ const settings = {
     min: 1_024,
     max: limits.runEventsMaxBytes,
   }).optional(),
+  keepFailedMs: duration("how long a failed run is kept (default: no limit)", {
+    max: limits.delayMaxMs,
+  }).optional(),
+  keepFailedCount: count(
+    "how many failed runs each partition keeps; the oldest go (default: no limit)",
+    { example: 1_000 },
+  ).optional(),
 };
 
 const runsIn = (word: RunState) => count(`number of runs that are ${word}`);
@@ -548,7 +555,7 @@ export const workflowVerbs = defineVerbs(common, {
         `the calls of the run or its descendants that its cancel waits for, at most ${limits.runningStepsMaxCount}`,
       ).optional(),
       warning: text(
-        "present if the run lacks a worker that it needs, or the run that it replaced is not fully undone",
+        "present if the run lacks a worker that it needs, keepFailed has spared it, or the run that it replaced is not fully undone",
       ).optional(),
       failedCalls: list(
         step.name,
@@ -727,6 +734,8 @@ export const workflowVerbs = defineVerbs(common, {
         "update the workflow if it exists; omitted settings are reset to their defaults",
       ).option("ALTER"),
       eventsBytes: settings.eventsBytes.featureOption("runEvents", "EVENTSBYTES"),
+      keepFailedMs: settings.keepFailedMs.featureOption("keepFailed", "KEEPFAILED"),
+      keepFailedCount: settings.keepFailedCount.featureOption("keepFailed", "KEEPFAILEDCOUNT"),
     },
     response: { created: flag("false if the workflow already existed") },
     errors: ["EXISTS", "TOOMANY"],

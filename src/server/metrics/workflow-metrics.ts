@@ -34,6 +34,11 @@ export function workflowMetrics(node: Node): readonly Metric[] {
       "Runs that ended in partitions that this node led, by state. A retried run ends again.",
       () => byState(counters(), runEnds),
     ),
+    ofCounters(
+      "runs_expired_total",
+      "Failed runs that keepFailed removed in partitions that this node led.",
+      ({ expired }) => expired,
+    ),
   ];
 }
 

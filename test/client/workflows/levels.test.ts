@@ -53,6 +53,19 @@ suite("workflows at feature level 1", () => {
   });
 });
 
+test("feature level 3 refuses keepFailed, and keeps results in its smaller reserve", async () => {
+  await using node = await TestNode.start({ maxLevel: 3, gateway: false });
+  await using db = await connect(await node.httpUrl());
+  const quiet = { onError() {} };
+  const expiring = db.workflows("expiring", { keepFailed: { count: 1 } });
+  await assert.rejects(expiring.work(quiet, async () => {}).finished(), { code: "NOTSUPPORTED" });
+  const runs = db.workflows("w", { maxBytes: 1_024 });
+  await using _worker = runs.work(quiet, async (ctx) =>
+    ctx.restart((await ctx.step("a", () => "x".repeat(600_000))).repeat(2)),
+  );
+  await assert.rejects(runs.result((await runs.start()).id), /restart is 1200002 .* is 1000000/);
+});
+
 suite("workflows at feature level 2", () => {
   for (const way of ways)
     test(`only the new features fail with NOTSUPPORTED, ${way}`, async () => {

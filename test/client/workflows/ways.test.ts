@@ -6,6 +6,7 @@ import { must } from "../../../src/base/assert.ts";
 import { limits } from "../../../src/base/limits.ts";
 import { Cancelled, FatalError, json, queue, workflow } from "../../../src/index.ts";
 import { Gate, pluck, refusal, until } from "../../support/checks.ts";
+import { byRound } from "../../support/round.ts";
 import { suiteWorld, ways } from "../ways.ts";
 
 const quiet = { onError() {} };
@@ -195,6 +196,17 @@ for (const way of ways)
       const { id } = await runs.start(large);
       await runs.signal(id, "go", large);
       assert.ok((await runs.result(id)) === large);
+    });
+
+    test("a restart carries an input as large as maxBytes", async () => {
+      const maxBytes = byRound({ short: 1_200_000, long: limits.historyMaxBytes });
+      // The parts end within characters.
+      const large = "€".repeat((maxBytes - 30) / 3);
+      const runs = here.db.workflows(workflow("carrying", { maxBytes }));
+      await using _worker = runs.work((ctx, input) =>
+        input === null ? ctx.restart(large) : ctx.step("compare", () => input === large),
+      );
+      assert.equal(await runs.result((await runs.start(null)).id), true);
     });
 
     test("an atomic group can start and signal runs", async () => {

@@ -146,7 +146,7 @@ async function bullmq({ build, db, tag, lane, onError }: LoadContext): Promise<L
 async function workflows({ truba, db, tag, onError }: LoadContext): Promise<Lane> {
   const text = truba.json<string>();
   const definition = truba.workflow(`flow-${nameOf(tag)}`, { input: text, result: text, keep });
-  const declining = truba.workflow(`child-${nameOf(tag)}`, { keep });
+  const declining = truba.workflow(`child-${nameOf(tag)}`, { keep, keepFailed: { for: keep } });
   const runs = db.workflows(definition);
   const children = db
     .workflows(declining)
@@ -164,6 +164,8 @@ async function workflows({ truba, db, tag, onError }: LoadContext): Promise<Lane
     if (context.id.endsWith("0")) {
       await context.step("say", ({ emit }) => emit(copy.slice(0, 100)));
       await context.task("review", reviews, "text");
+      // Nothing handles the error of this child, so only `keepFailed` removes it.
+      void context.child("hint", declining);
       await context.child("offer", declining).catch(() => {});
       await context.scope("reply", { timeout: "1h" }, (inner) =>
         Promise.race([inner.waitFor("reply"), inner.waitFor("never")]),

@@ -12,6 +12,7 @@ import { type Held, RunReplica, declined, named, operation, record } from "./run
 import { byRound } from "../../support/round.ts";
 
 const settings = { keepMs: 5_000, keepBytes: 100, maxBytes: 1_024, silenceMs: 20_000 };
+const keepFailed = { keepFailedMs: 4_000, keepFailedCount: 1 };
 const refused = operation("workflow.retry", named("missing"));
 const creating = operation("workflow.start", { workflow: "other", create: true });
 
@@ -78,7 +79,7 @@ function randomOperation(
 
 function play(seed: number, level: number): void {
   const random = new SeededRandom(seed);
-  const replica = RunReplica.with(settings, level);
+  const replica = RunReplica.with({ ...settings, ...(level > 3 && keepFailed) }, level);
   const empty = replica.view();
   let held = [replica.begin("{a}1")];
   let twin = replica.reloaded();

@@ -4,7 +4,7 @@
  * the loss.
  */
 import { limits } from "../../../base/limits.ts";
-import { truncated } from "../../../protocol/reason.ts";
+import { notUndoneHeading, truncated } from "../../../protocol/reason.ts";
 import { callOfKey, type Loss, type RecordedError } from "../../../protocol/workflow-history.ts";
 import { type RunSignal, replacedChild } from "../../../protocol/verbs/workflow-verbs.ts";
 import { type Call, hasUndo } from "./call-tree.ts";
@@ -14,7 +14,6 @@ import type { HistoryWriter } from "./history-writer.ts";
 import type { Replay } from "./replay.ts";
 import { setAsideWithin } from "./set-aside.ts";
 
-const heading = "; not undone: ";
 const reasons: Readonly<Record<Loss, string>> = {
   givenUp: "it was given up, and may still take effect",
   result: "its result could not be recorded",
@@ -61,7 +60,7 @@ export function withLeftovers(
   if (items.length === 0) return undefined;
   const needsCancel = setAside.length > 0 && request !== "manual";
   const remedy = remedies[needsCancel ? "cancel" : owed.length > 0 ? request : "manual"];
-  return `${withoutRemedy(message)}${heading}${listText(items)}${remedy}`;
+  return `${withoutRemedy(message)}${notUndoneHeading}${listText(items)}${remedy}`;
 }
 
 /** A stop does not consume the ends of the children that it cancels. */
@@ -69,7 +68,7 @@ function leftByChild({ type, name, data }: RunSignal): string[] {
   if (type !== "cancelled" || data === undefined || data === replacedChild) return [];
   // Any client may have written the error.
   const { message } = Object(parsed(data)) as Partial<RecordedError>;
-  const [, left] = String(message).split(heading);
+  const [, left] = String(message).split(notUndoneHeading);
   return [itemText(`child run "${name}"`, left)];
 }
 
