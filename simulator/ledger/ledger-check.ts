@@ -4,6 +4,7 @@
  */
 import { must } from "../../src/base/assert.ts";
 import type { Truba } from "../../src/client/truba.ts";
+import type { CacheOptions } from "../../src/client/workflows/run-cache.ts";
 import { Evidence } from "./evidence.ts";
 import { Ledger, type Sender } from "./ledger.ts";
 import { type Desk, Operator } from "./operator.ts";
@@ -19,7 +20,7 @@ export class LedgerCheck {
     await db.queue(bookings).create();
   }
 
-  workOnRuns(db: Truba, sender: Sender) {
+  workOnRuns(db: Truba, sender: Sender, cache?: CacheOptions) {
     const onError = (error: unknown, run?: { id: string; step?: string }): void => {
       const { message } = error as Error;
       for (const { evidence } of this.#plays.values()) {
@@ -28,7 +29,7 @@ export class LedgerCheck {
         if (!message.startsWith("request")) evidence.note(`onError of ${run.id}: ${message}`);
       }
     };
-    return db.workflows(payroll).work({ concurrency: 100, onError }, (ctx, input) => {
+    return db.workflows(payroll).work({ concurrency: 100, onError, ...cache }, (ctx, input) => {
       const { evidence, ledger } = must(this.#plays.get(input.root));
       return new ProgramCode(evidence, ledger, sender).run(ctx, input);
     });

@@ -145,6 +145,8 @@ export const featureLevels = {
   /** `workflow.ask`, and the replies in a turn. */
   questions: 4,
   keepFailed: 4,
+  /** A run has a checksum of its history, and a worker can take it with only its last records. */
+  historyTails: 4,
   /** A retry keeps the calls that it need not repeat: `only`, dry runs, and unreceived failures. */
   exactRetry: 4,
   /** `ctx.map`: its compact records, and the note with the attempts that have no record. */

@@ -272,6 +272,24 @@ export const limits = {
   isolationTurnMaxMs: 600_000,
   /** Default number of runs that a worker executes concurrently. */
   runsDefaultCount: 16,
+  /** Default number of waiting runs that workers keep in memory. */
+  runCacheDefaultCount: 1_000,
+  /** Default memory for those runs, if it is at most a quarter of the heap's limit. */
+  runCacheDefaultBytes: 268_435_456,
+  /** A worker drops a run from its memory after this long without a delivery. */
+  runCacheIdleMs: 600_000,
+  /** A history with at most this many records is delivered whole, and replayed at every wake. */
+  historyShortCount: 16,
+  /** Maximum records in the delivery of a longer history. The worker reads those that it lacks. */
+  historyTailMaxCount: 32,
+  /** Maximum total size of those records. */
+  historyTailMaxBytes: 32_768,
+  /** Maximum records in one such read. */
+  historyPageMaxCount: 4_096,
+  /** Such a read ends with the record that reaches this size. */
+  historyPageBytes: 1_048_576,
+  /** Delay of a run after such a read has failed. */
+  historyRereadMs: 1_000,
   /** How long a `ctx.atomic` group is accepted after its worker last updated the run: one hour. */
   receiptWindowMs: 3_600_000,
   /** Maximum length of a failure reason. Longer reasons are truncated. */

@@ -3,6 +3,7 @@
  * span of that task or session is its descendant, in whichever process. The program passes in the
  * API package, so Truba does not depend on it and costs nothing without it.
  */
+import type { InContext } from "../base/async-context.ts";
 import { TrubaError } from "../base/errors.ts";
 import { isError } from "../base/realm.ts";
 import { shown } from "../base/shown-value.ts";
@@ -69,6 +70,7 @@ const errorStatus = 2;
 export class TracedCaller extends Caller {
   readonly #api: OpenTelemetry;
   readonly #tracer: Tracer;
+  readonly #deliveries = new WeakSet<SpanContext>();
 
   /** Throws TrubaError BADVALUE unless `api` is the API package. */
   constructor(parts: ConstructorParameters<typeof Caller>[0], api: OpenTelemetry) {
@@ -151,8 +153,24 @@ export class TracedCaller extends Caller {
       "consumer",
       { ...work, operation: "process", type: "process" },
       parent,
-      run,
+      (_, span) => {
+        this.#deliveries.add(span.spanContext());
+        return run();
+      },
     );
+  }
+
+  /** The code of a run in memory still has the span of an earlier delivery. This one replaces it. */
+  enter<T>(inContext: InContext, run: () => T): T {
+    const { context, trace } = this.#api;
+    const delivery = trace.getSpanContext(context.active());
+    return inContext(() => {
+      const own = trace.getSpanContext(context.active());
+      const isOutdated = delivery && own && own !== delivery && this.#deliveries.has(own);
+      return isOutdated
+        ? context.with(trace.setSpanContext(context.active(), delivery), run)
+        : run();
+    });
   }
 
   /** Runs one attempt of a workflow's step, within the span of the run's delivery. */
@@ -220,6 +238,11 @@ export function processing<T>(
   run: () => Promise<T>,
 ): Promise<T> {
   return caller instanceof TracedCaller ? caller.consume(work, run) : run();
+}
+
+/** Runs a step in the async context of its call. Call it in that of the delivery. */
+export function inCallContext<T>(caller: Caller, inContext: InContext, run: () => T): T {
+  return caller instanceof TracedCaller ? caller.enter(inContext, run) : inContext(run);
 }
 
 /** As {@link processing}, for a step of a workflow. */

@@ -346,6 +346,21 @@ export function decodeHistory(records: readonly Uint8Array[]): History {
   throw new TrubaError("DATAVERSION", text);
 }
 
+/** The events of `records` that follow those in `earlier`. Throws if one is unreadable. */
+export function decodeLaterEvents(
+  records: readonly Uint8Array[],
+  earlier: HistoryEvent[],
+): HistoryEvent[] {
+  const { length } = earlier;
+  // A record may refer to any event before it, and a copy of those would cost more than all else.
+  try {
+    for (const record of records.slice(length + 1)) earlier.push(decodeRecord(record, earlier));
+    return earlier.slice(length);
+  } finally {
+    earlier.length = length;
+  }
+}
+
 /** Decodes the record that follows the `earlier` events. Throws TrubaError DATAVERSION. */
 export function decodeRecord(record: Uint8Array, earlier: readonly HistoryEvent[]): HistoryEvent {
   try {

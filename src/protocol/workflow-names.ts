@@ -25,15 +25,26 @@ export function takenKind(workflow: string, version: number, hasRules3 = false):
   return `${kindOfWorkflow(workflow)} ${version}${hasRules3 ? " rules3" : ""}`;
 }
 
+/** Like {@link takenKind} with rules 3. A long history comes with only its last records. */
+export function takenKindWithTails(workflow: string, version: number): string {
+  return `${takenKind(workflow, version, true)} tails`;
+}
+
 /** The inverse of {@link takenKind}. Any other name takes all versions, without rules 3. */
 export function parseTakenKind(name: string): {
   kind: string;
   version: number;
   hasRules3: boolean;
+  takesTails: boolean;
 } {
-  const [, kind = name, version = Infinity, rules] =
-    /^(workflow \S+) ([1-9]\d{0,9})( rules3)?$/.exec(name) ?? [];
-  return { kind, version: Number(version), hasRules3: rules !== undefined };
+  const [, kind = name, version = Infinity, rules, tails] =
+    /^(workflow \S+) ([1-9]\d{0,9})( rules3( tails)?)?$/.exec(name) ?? [];
+  return {
+    kind,
+    version: Number(version),
+    hasRules3: rules !== undefined,
+    takesTails: tails !== undefined,
+  };
 }
 
 /** The cause and the remedy, for overdue runs that need rules 3. */

@@ -5,6 +5,7 @@ import * as opentelemetry from "@opentelemetry/api";
 import { AsyncLocalStorageContextManager } from "@opentelemetry/context-async-hooks";
 import * as sdk from "@opentelemetry/sdk-trace-base";
 import { silentLogger } from "../../src/base/logger.ts";
+import { VirtualClock } from "../../src/base/time/virtual-clock.ts";
 import { connect } from "../../src/embedded/connect.ts";
 import { session } from "../../src/client/definitions.ts";
 import type { Truba } from "../../src/client/truba.ts";
@@ -49,6 +50,20 @@ suite("OpenTelemetry", () => {
   after(() => {
     trace.disable();
     context.disable();
+  });
+
+  test("a step of a run in memory belongs to its own delivery, or to a span of the code", async () => {
+    const clock = new VirtualClock();
+    await using db = await open({ memory: true, clock, opentelemetry });
+    db.workflows("w").work(async (ctx) => {
+      for (let turn = 0; turn < 10; turn++) await ctx.sleep(10).then(() => ctx.step("a", () => {}));
+      await within("own", () => ctx.sleep(10).then(() => ctx.step("b", () => {})));
+    });
+    await db.workflows("w").start();
+    await clock.advance("1s");
+    const steps = exporter.getFinishedSpans().filter(({ name }) => name === "step a");
+    assert.equal(new Set(steps.map((span) => span.parentSpanContext?.spanId)).size, 10);
+    assert.ok(paths().includes("start w > process w > own > step b"));
   });
 
   for (const way of ways) {

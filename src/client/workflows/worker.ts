@@ -6,7 +6,7 @@ import { limits } from "../../base/limits.ts";
 import { type Timer, checkAfter } from "../../base/time/clock.ts";
 import type { DeliveredSession } from "../../protocol/verbs/requests.ts";
 import { labelOfCall } from "../../protocol/workflow-history.ts";
-import { kindOfWorkflow, takenKind } from "../../protocol/workflow-names.ts";
+import { kindOfWorkflow, takenKind, takenKindWithTails } from "../../protocol/workflow-names.ts";
 import type { RunInfo, WorkflowSettings } from "../../protocol/results/workflow-results.ts";
 import { isFinished, workflowDefaults } from "../../protocol/verbs/workflow-verbs.ts";
 import type { BackoffOptions } from "../backoff.ts";
@@ -17,8 +17,10 @@ import { functionGiven, type NamesOf, optionsOf } from "../options.ts";
 import { isSuspect, SessionPool } from "../sessions/session-pool.ts";
 import { processing } from "../traced-caller.ts";
 import { defineWhereAvailable } from "./define.ts";
+import { CacheBudget, RunCache } from "./run-cache.ts";
 import { RunDelivery } from "./runner/delivery.ts";
 import type { DeliveryHost } from "./runner/delivery-end.ts";
+import { recall } from "./runner/delivery-start.ts";
 import { Replay } from "./runner/replay.ts";
 import { SharedOutput } from "./runner/shared-output.ts";
 
@@ -36,6 +38,16 @@ export interface WorkflowWorkOptions {
   readonly name?: string;
   /** The maximum number of runs executing at a time. Waiting runs do not count. Default 16. */
   readonly concurrency?: number;
+  /**
+   * The maximum number of waiting runs kept in memory, so that a wake replays only new records.
+   * Default 1,000; 0 keeps none.
+   */
+  readonly cacheRuns?: number;
+  /**
+   * The estimated memory of those runs. Default 256 MiB, or a quarter of a smaller heap. The workers
+   * of a database that set neither option share the defaults.
+   */
+  readonly cacheBytes?: number;
   /** Delay of a blocked run: 1 s, doubled each time up to 5 min, with jitter. */
   readonly backoff?: BackoffOptions;
   /** Stops the worker: running steps finish, and their runs go back uncounted. */
@@ -50,6 +62,8 @@ export interface WorkflowWorkOptions {
 const workNames: NamesOf<WorkflowWorkOptions> = {
   name: true,
   concurrency: true,
+  cacheRuns: true,
+  cacheBytes: true,
   backoff: true,
   signal: true,
   onError: true,
@@ -69,6 +83,7 @@ type WorkerParts = CodeParts & { readonly running: Set<Running> };
 export class WorkflowWorker extends SessionPool<FailingRun> {
   readonly #host: DeliveryHost;
   readonly #deliveries = new Set<RunDelivery>();
+  #sharedBudget: CacheBudget | undefined;
   #defineTimer: Timer | undefined;
   #levelTimer: Timer | undefined;
 
@@ -81,6 +96,7 @@ export class WorkflowWorker extends SessionPool<FailingRun> {
       ...parts,
       settings,
       sharedOutput: new SharedOutput(parts.keeper.caller),
+      cache: this.#newCache(parts, options),
       isTaking: () => this.isTaking,
       isClosed: () => this.isClosed,
       attempt: (holders, timeoutMs) => this.attempt(holders, timeoutMs),
@@ -102,15 +118,37 @@ export class WorkflowWorker extends SessionPool<FailingRun> {
     });
   }
 
+  /** The default bounds are shared, so that memory does not grow with the number of workflows. */
+  #newCache({ keeper, running }: WorkerParts, options: WorkflowWorkOptions): RunCache {
+    const { clock } = keeper.caller;
+    const shared = [...running].map((other) => #sharedBudget in other && other.#sharedBudget);
+    const isDefault = (options.cacheRuns ?? options.cacheBytes) === undefined;
+    const budget = (isDefault && shared.find(Boolean)) || new CacheBudget(clock, options);
+    if (isDefault) this.#sharedBudget = budget;
+    return new RunCache({
+      budget,
+      clock,
+      onTooLarge: ({ replay, heapBytes }) =>
+        this.warnRarely(
+          "cache",
+          `run "${replay.parts.id}" needs about ${heapBytes} bytes of memory, and cacheBytes is ${budget.maxBytes}, so each wake replays its whole history; raise that option of work`,
+        ),
+    });
+  }
+
   protected override stopDeliveries(): void {
     super.stopDeliveries();
-    for (const delivery of this.#deliveries)
-      delivery.isDraining ||= this.isPaused || (this.yieldsToSuspect && !delivery.isIsolated);
+    for (const delivery of this.#deliveries) this.#drainIfSuspended(delivery);
+  }
+
+  #drainIfSuspended(delivery: RunDelivery): void {
+    delivery.isDraining ||= this.isPaused || (this.yieldsToSuspect && !delivery.isIsolated);
   }
 
   protected override unsubscribe(): void {
     this.#defineTimer?.cancel();
     this.#levelTimer?.cancel();
+    this.#host.cache.close();
     super.unsubscribe();
   }
 
@@ -123,8 +161,10 @@ export class WorkflowWorker extends SessionPool<FailingRun> {
     const hasRules3 = keeper.caller.supports("runRules3");
     this.#levelTimer?.cancel();
     if (!hasRules3) this.#awaitUpgrade();
+    if (keeper.caller.supports("historyTails"))
+      return takenKindWithTails(definition.name, settings.version);
     return keeper.caller.supports("runLanes")
-      ? takenKind(definition.name, settings.version, hasRules3)
+      ? takenKind(definition.name, settings.version)
       : super.takenKind();
   }
 
@@ -174,12 +214,18 @@ export class WorkflowWorker extends SessionPool<FailingRun> {
     const { traceparent, run } = delivered;
     const work = { destination: definition.name, id: must(run).id, traceparent };
     return processing(keeper.caller, work, async () => {
-      const delivery = new RunDelivery(this.#host, held, delivered);
-      delivery.isIsolated = isSuspect(delivered);
-      this.#deliveries.add(delivery);
+      let wasNudged = false;
+      held.onNudge = () => (wasNudged = true);
       const { channel } = keeper.caller;
       // A node that was still catching up has reported too low a level, which could fail the run.
       if (channel.level !== maxLevel && channel.isNodeReady === false) await channel.askTime?.();
+      const memory = await recall(this.#host, held, delivered);
+      if (memory === undefined) return;
+      const delivery = new RunDelivery(this.#host, held, delivered, memory);
+      if (wasNudged) held.onNudge();
+      delivery.isIsolated = isSuspect(delivered);
+      this.#drainIfSuspended(delivery);
+      this.#deliveries.add(delivery);
       await delivery.run();
       this.#deliveries.delete(delivery);
     });

@@ -44,6 +44,10 @@ export class PlacedRows {
     return table.slab.buffer(address).subarray(start, table.bodyEnd(address));
   }
 
+  sessionAt(address: number): number {
+    return this.table.slab.buffer(address).readDoubleLE(this.table.keyStart(address));
+  }
+
   placeAt(address: number): number {
     return this.table.slab.buffer(address).readUInt32LE(this.table.keyStart(address) + 8);
   }

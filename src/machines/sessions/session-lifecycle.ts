@@ -8,6 +8,7 @@ import type { Moment } from "../machine.ts";
 import type { ErrorOutcome, SessionOutcome, SessionStatus } from "../outcome.ts";
 import { type Owner, detached } from "../owner.ts";
 import { eventSummary } from "./event-summary.ts";
+import { countingRecord, tailOf } from "./history-parts.ts";
 import { laneName } from "./lanes.ts";
 import { dueAfter, kindDelayMs, useKindDelay, notHandled } from "./repeat-time.ts";
 import { sessionIdText } from "./session-id.ts";
@@ -49,6 +50,13 @@ export interface Turn {
   readonly seen: number;
 }
 
+interface Taker {
+  readonly owner: Owner;
+  readonly isolates: boolean;
+  /** See `history-parts.ts`. */
+  readonly takesTails: boolean;
+}
+
 type Result = SessionOutcome | ErrorOutcome;
 
 export class SessionLifecycle {
@@ -70,21 +78,23 @@ export class SessionLifecycle {
     if (data !== undefined) records.put(number, 0, data, this.#summarizerOf(kind.number));
     notes.setText(number, "traceparent", traceparent);
     this.#count("added", kind.number);
-    return this.#put("created", {
+    const empty: SessionRow = {
       number,
       epoch: number,
       dueAtMs: afterMs === undefined ? timestamp + kind.silenceMs : dueAfter(moment, afterMs),
       openedAtMs: timestamp,
       kind: kind.number,
       repeats: 0,
-      recordsCount: data === undefined ? 0 : 1,
-      bytes,
+      recordsCount: 0,
+      bytes: 0,
+      checksum: 0,
       state: afterMs === undefined ? "active" : "stored",
       lane: opening.lane ?? 0,
       isFavoured: opening.isFavoured ?? false,
       tag,
       owner,
-    });
+    };
+    return this.#put("created", data ? countingRecord(this.#tables, empty, data) : empty);
   }
 
   append(session: SessionRow, record: Buffer, moment: Moment): Result {
@@ -250,7 +260,11 @@ export class SessionLifecycle {
     return this.#wake({ ...session, epoch: moment.number }, [], moment.timestamp);
   }
 
-  deliver(session: SessionRow, owner: Owner, moment: Moment, isolates: boolean): DeliveredSession {
+  deliver(
+    session: SessionRow,
+    { owner, isolates, takesTails }: Taker,
+    moment: Moment,
+  ): DeliveredSession {
     const { kinds, rows, records, notes, runs } = this.#tables;
     const kind = kinds.of(session.kind);
     const repeats = session.repeats + 1;
@@ -262,16 +276,21 @@ export class SessionLifecycle {
     const id = idOf(session);
     const alone = isSuspect(this.#tables, session);
     if (alone && isolates) notes.markProvisional(session.number);
+    const { recordsCount: count, checksum } = session;
+    const isTail = takesTails && count > limits.historyShortCount;
+    const run = kinds.isWorkflow(kind.number) && runs().delivered(session.number, moment);
     return {
       session: id,
       epoch,
       kind: kind.name,
       repeats,
       createdAtMs: session.openedAtMs,
-      records: records.read(session.number, session.recordsCount, "session", id),
+      records: isTail
+        ? tailOf(this.#tables, session)
+        : records.read(session.number, count, "session", id),
       ...(traceparent === undefined ? {} : { traceparent }),
       ...(failures === 0 ? {} : { failures }),
-      ...(kinds.isWorkflow(kind.number) && { run: runs().delivered(session.number, moment) }),
+      ...(run && { run: isTail ? { ...run, history: { count, checksum } } : run }),
       ...(alone && { alone, ...(isolates && { provisional: true }) }),
     };
   }
@@ -338,9 +357,9 @@ export class SessionLifecycle {
   }
 
   #withRecord(session: SessionRow, record: Value): SessionRow {
-    const { number, recordsCount, bytes } = session;
+    const { number, recordsCount } = session;
     this.#tables.records.put(number, recordsCount, record, this.#summarizerOf(session.kind));
-    return { ...session, recordsCount: recordsCount + 1, bytes: bytes + record.length };
+    return countingRecord(this.#tables, session, record);
   }
 
   #summarizerOf(kind: number): typeof eventSummary | undefined {

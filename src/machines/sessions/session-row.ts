@@ -7,11 +7,11 @@
  *                     16  f64 opened at              36  u32 bytes of all records
  *                     24  u32 number of the kind     40  u8  state: 0 active, 1 stored, 2 dead
  *                     41  u8  bytes of the tag
- *                     42      tag, [u32 lane], then the owner if it is active and not detached:
- *                             f64 node, f64 incarnation, f64 connection
+ *                     42      tag, [u32 lane], [u32 checksum], then the owner if it is active and
+ *                             not detached: f64 node, f64 incarnation, f64 connection
  *
- * The state has 128 added if the row has a lane other than 0 (feature level 3), and 64 if the
- * session is favoured (feature level 4).
+ * The state has 128 added if the row has a lane other than 0 (feature level 3). From level 4 on,
+ * it has 64 if the session is favoured, and 32 if the row has a checksum other than 0.
  * `due` is log time in ms: when an active session counts as hung, or a stored session is due.
  * It is 0 for a dead session.
  */
@@ -28,7 +28,9 @@ const keyBytes = 8;
 const tagStart = 42;
 const hasLane = 128;
 const favoured = 64;
+const hasChecksum = 32;
 const laneBytes = 4;
+const checksumBytes = 4;
 
 /** A state is stored as its index in this list, so the order must not change. */
 const states = ["active", "stored", "dead"] as const satisfies readonly SessionState[];
@@ -45,6 +47,8 @@ export interface SessionRow {
   readonly repeats: number;
   readonly recordsCount: number;
   readonly bytes: number;
+  /** Only a run has one. See `protocol/history-checksum.ts`. */
+  readonly checksum: number;
   readonly state: SessionState;
   /** See `lanes.ts`. */
   readonly lane: number;
@@ -125,7 +129,9 @@ export class SessionRows {
 
   state(address: number): SessionState {
     return must(
-      states[must(this.#buffer(address)[this.#body(address) + 40]) & ~(hasLane | favoured)],
+      states[
+        must(this.#buffer(address)[this.#body(address) + 40]) & ~(hasLane | favoured | hasChecksum)
+      ],
     );
   }
 
@@ -166,6 +172,7 @@ export class SessionRows {
       repeats: buffer.readUInt32LE(body + 28),
       recordsCount: buffer.readUInt32LE(body + 32),
       bytes: buffer.readUInt32LE(body + 36),
+      checksum: this.#checksum(address),
       state: this.state(address),
       lane: this.lane(address),
       isFavoured: this.isFavoured(address),
@@ -178,7 +185,8 @@ export class SessionRows {
   put(session: SessionRow): void {
     const tag = Buffer.from(session.tag, "utf8");
     const owned = session.state === "active" && !isDetached(session.owner);
-    const ownerStart = tagStart + tag.length + (session.lane === 0 ? 0 : laneBytes);
+    const checksumStart = tagStart + tag.length + (session.lane === 0 ? 0 : laneBytes);
+    const ownerStart = checksumStart + (session.checksum === 0 ? 0 : checksumBytes);
     const bytes = ownerStart + (owned ? ownerBytes : 0);
     const address = this.#table.prepare(this.#keyOf(session.number), 0, keyBytes, bytes);
     const buffer = this.#buffer(address);
@@ -193,10 +201,12 @@ export class SessionRows {
     buffer[body + 40] =
       states.indexOf(session.state) |
       (session.lane === 0 ? 0 : hasLane) |
+      (session.checksum === 0 ? 0 : hasChecksum) |
       (session.isFavoured ? favoured : 0);
     buffer[body + 41] = tag.length;
     tag.copy(buffer, body + tagStart);
     if (session.lane !== 0) buffer.writeUInt32LE(session.lane, body + tagStart + tag.length);
+    if (session.checksum !== 0) buffer.writeUInt32LE(session.checksum, body + checksumStart);
     if (owned) {
       const start = body + ownerStart;
       buffer.writeDoubleLE(session.owner.node, start);
@@ -208,6 +218,15 @@ export class SessionRows {
 
   remove(number: number): void {
     this.#table.remove(this.#keyOf(number), 0, keyBytes);
+  }
+
+  #checksum(address: number): number {
+    const body = this.#body(address);
+    const buffer = this.#buffer(address);
+    const flags = must(buffer[body + 40]);
+    if ((flags & hasChecksum) === 0) return 0;
+    const tagEnd = body + tagStart + must(buffer[body + tagStart - 1]);
+    return buffer.readUInt32LE(tagEnd + (flags < hasLane ? 0 : laneBytes));
   }
 
   #keyOf(number: number): Buffer {

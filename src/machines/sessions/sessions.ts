@@ -458,13 +458,15 @@ export class SessionMachine implements TimedMachine, Holder {
     const owner = readOwner(operation);
     const count = operation.u16();
     const lanes: Lane[] = [];
+    let takesTails = true;
     for (let kinds = operation.u16(); kinds > 0; kinds--) {
       const name = text(operation, "latin1");
       const ofKind = this.#lanesOf(name);
       if (ofKind === undefined) return noKind(name);
       lanes.push(...ofKind);
+      takesTails &&= parseTakenKind(name).takesTails;
     }
-    const isolates = operation.at < operation.end;
+    const taker = { owner, takesTails, isolates: operation.at < operation.end };
     const sessions: DeliveredSession[] = [];
     let bytes = 0;
     while (sessions.length < count) {
@@ -478,7 +480,7 @@ export class SessionMachine implements TimedMachine, Holder {
       this.#tables.breakers.delivered(lane.kind, moment.timestamp);
       const isFavoured = this.#tables.pacing.delivered(lane, moment.timestamp);
       const paced = isFavoured === session.isFavoured ? session : { ...session, isFavoured };
-      sessions.push(this.#life.deliver(paced, owner, moment, isolates));
+      sessions.push(this.#life.deliver(paced, taker, moment));
     }
     return { kind: "sessions", sessions };
   }

@@ -17,6 +17,7 @@ import type { State } from "../../state/state.ts";
 import type { SlotByNumber, TableSlots } from "../row-slots.ts";
 import { type ErrorRows, firstNotePlace } from "../sessions/error-rows.ts";
 import { PlacedRows } from "../sessions/placed-rows.ts";
+import { SortedRows } from "../sorted-rows.ts";
 import type { RunRow } from "./run-row.ts";
 
 const tableId = 35;
@@ -25,6 +26,8 @@ const hasStart = 128;
 const startsNext = 64;
 const inputAt = 12;
 const formerErrorPlace = 2 ** 32 - 1;
+/** The first signals of a run are found by trying each index, so most runs need no memory for that. */
+const unlistedCount = 16;
 
 /** How a signal starts its run, if that is missing or ends without consuming it. */
 export interface SignalStart {
@@ -51,11 +54,16 @@ export class RunNotes {
   outcomesBytes = 0;
   readonly #rows: PlacedRows;
   readonly #errors: ErrorRows;
+  /** The later pending signals, by run and index. */
+  readonly #listed: SortedRows;
 
   constructor(state: State, errors: ErrorRows) {
     this.#errors = errors;
     this.#rows = new PlacedRows(state, tableId);
+    this.#listed = new SortedRows(2, state.heap);
     this.#rows.table.onChange = (before, after) => {
+      if (before !== 0) this.#list(before, "delete");
+      if (after !== 0) this.#list(after, "add");
       this.outcomesBytes += this.#outcomeBytesAt(after) - this.#outcomeBytesAt(before);
     };
   }
@@ -97,7 +105,7 @@ export class RunNotes {
   /** Returns the unconsumed signals starting at index `from`, oldest first. */
   signals(run: RunRow, from = 0): StoredSignal[] {
     const signals: StoredSignal[] = [];
-    for (let index = from; index < run.sent; index++) {
+    for (const index of this.#indexes(run, from)) {
       const signal = this.signal(run, index);
       if (signal !== undefined) signals.push(signal);
     }
@@ -160,13 +168,31 @@ export class RunNotes {
 
   /** Removes all signals. The next signal gets index 0 again. */
   clearSignals(run: RunRow): RunRow {
-    for (let index = 0; index < run.sent; index++) this.#remove(run, index);
+    for (const index of this.#indexes(run, 0)) this.#remove(run, index);
     return { ...run, sent: 0, signalsCount: 0, signalsBytes: 0, endsBytes: 0 };
   }
 
   /** Replaces all signals. No worker may hold the run, because their indexes change. */
   replaceSignals(run: RunRow, signals: readonly NewSignal[]): RunRow {
     return signals.reduce((each, signal) => this.addSignal(each, signal), this.clearSignals(run));
+  }
+
+  /** Includes those of all pending signals. A turn asks only for the few that it has not seen. */
+  #indexes({ number, sent }: RunRow, from: number): number[] {
+    const indexes: number[] = [];
+    const end = from === 0 ? Math.min(sent, unlistedCount) : sent;
+    for (let index = from; index < end; index++) indexes.push(index);
+    if (end < sent)
+      this.#listed.each(
+        number - 1,
+        (of, index) => of === number && index < sent && indexes.push(index) > 0,
+      );
+    return indexes;
+  }
+
+  #list(address: number, change: "add" | "delete"): void {
+    const index = this.#rows.placeAt(address) - 1;
+    if (index >= unlistedCount) this.#listed[change](this.#rows.sessionAt(address), index);
   }
 
   #sentByUsers(run: RunRow): StoredSignal[] {

@@ -14,6 +14,7 @@ import {
 } from "../../protocol/verbs/workflow-verbs.ts";
 import type { AnswerValues } from "../../values/answer-values.ts";
 import { errorOf } from "../outcome.ts";
+import { pageOf } from "../sessions/history-parts.ts";
 import { callsAwaitedByCancel } from "./cancel-waits.ts";
 import { type AnswerQuery, answerOf, openQuestions } from "./questions/question-reads.ts";
 import { RunCallStates } from "./retry/call-states.ts";
@@ -85,6 +86,8 @@ export class RunReads {
         const run = this.#run(asked.request);
         return { state: run.state, version: run.version, records: this.#records(run) };
       }
+      case "workflow.records":
+        return { records: pageOf(this.#tables.sessions, asked.request) };
       case "workflow.dryrun":
         return dryRun(this.#tables, this.#run(asked.request), asked.request, nowMs);
       case "workflow.list":

@@ -105,6 +105,7 @@ export function workflowOperation(
     case "workflow.item":
     case "workflow.list":
     case "workflow.history":
+    case "workflow.records":
     case "workflow.dryrun":
     case "workflow.definitions":
       throw new TrubaError(

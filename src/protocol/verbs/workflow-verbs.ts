@@ -169,6 +169,12 @@ const attemptCounts = json(
   "attempts within maps that have no record, as JSON: [[place, count, untilMs], …]",
   { example: "[]" },
 );
+const wholeHistory = object({
+  count: count("number of records in the whole history"),
+  checksum: count("running checksum of those records"),
+})
+  .with({ help: "present if the delivery may have only the last records" })
+  .optional();
 
 /** The run data that a worker receives with a run's session. */
 export const deliveredRun = object({
@@ -178,6 +184,7 @@ export const deliveredRun = object({
   restarts,
   ...pendingSignals,
   attempts: attemptCounts.optional(),
+  history: wholeHistory,
 });
 
 export const runningSteps = list(
@@ -756,6 +763,19 @@ export const workflowVerbs = defineVerbs(common, {
     request: named,
     response: { state, version, records },
     errors: ["NORUN"],
+  },
+  "workflow.records": {
+    kind: "read",
+    since: "0.7.0",
+    traits: { partition: "session", effect: "none", waits: false, traced: false, level: 4 },
+    help: "For workers: read a page of the history of a run that was delivered with only its last records.",
+    request: {
+      session,
+      epoch: count("epoch of the worker that holds the run"),
+      from: count("number of records before the page"),
+    },
+    response: { records: records.with({ help: "the next records; none after the last" }) },
+    errors: ["NOSESSION", "FENCED"],
   },
   "workflow.turn": {
     kind: "write",

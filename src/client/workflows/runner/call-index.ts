@@ -24,6 +24,17 @@ export class CallIndex<Call extends Indexed> {
   readonly undos = new CallSet<Call>();
   readonly deferred = new CallSet<Call>();
   #byEnd: Map<string, Call> | undefined;
+  #hasHadQueued = false;
+
+  /** If not, {@link work} and {@link unbegun} omit no call. */
+  get hasHadQueued(): boolean {
+    return this.#hasHadQueued;
+  }
+
+  /** The children and tasks, in the order in which they have begun. */
+  get awaited(): Call[] {
+    return [...(this.#byEnd?.values() ?? [])];
+  }
 
   /** The child or task whose end is the pending signal of this name. */
   awaiting(name: string): Call | undefined {
@@ -34,6 +45,7 @@ export class CallIndex<Call extends Indexed> {
     const end = endNameOf(call);
     if (end !== undefined) (this.#byEnd ??= new Map()).set(end, call);
     else if (call.begun !== undefined || !call.isQueued) this.#setOf(call)?.add(call);
+    else this.#hasHadQueued = true;
     if (call.type === "undo") this.undos.add(call);
     if (call.state === "deferred") this.deferred.add(call);
   }

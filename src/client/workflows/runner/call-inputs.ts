@@ -18,15 +18,15 @@ export function hasInput<Call extends Pick<Ask, "type">>(
   return call.type === "child" || call.type === "task" || call.type === "atomic";
 }
 
-/** The keys of the calls whose inputs a replay no longer needs. */
+/** The keys of the calls whose inputs a replay no longer needs. By default all events apply. */
 export function callsWithSentInput(
   events: readonly HistoryEvent[],
-  applied: ReadonlyMap<number, number>,
+  applied: ReadonlyMap<number, number> | undefined,
+  hasGoneBack = events.some(({ event }) => event === "rewind"),
 ): Set<string> {
   const keys = new Set<string>();
-  const hasGoneBack = events.some(({ event }) => event === "rewind");
   for (const [place, event] of events.entries()) {
-    if (!("type" in event) || !hasInput(event) || !applied.has(place)) continue;
+    if (!("type" in event) || !hasInput(event) || applied?.has(place) === false) continue;
     // A child that going back replaces is started a second time.
     const mayStartAgain = hasGoneBack && event.type === "child" && event.event === "begun";
     if (event.event === "attempt" || mayStartAgain) keys.delete(keyOfCall(event));

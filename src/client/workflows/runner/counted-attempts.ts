@@ -7,15 +7,20 @@ import { limits } from "../../../base/limits.ts";
 import { type AttemptCount, attemptCountsIn } from "../../../protocol/workflow-history.ts";
 import { type Call, type CallTree, stopperOf } from "./call-tree.ts";
 import type { CallOutcome } from "./history-writer.ts";
+import type { Replay } from "./replay.ts";
 import type { Turns } from "./turns.ts";
 
 /** Call it after the replay, with the note of the delivery. */
-export function restoreAttemptCounts(calls: CallTree, note: string | undefined): void {
-  if (note === undefined) return;
-  const byPlace = attemptCountsIn(note);
+export function restoreAttemptCounts({ calls, order }: Replay, note: string | undefined): void {
+  const byPlace = note === undefined ? undefined : attemptCountsIn(note);
   for (const call of calls.index.work.list()) {
-    const counted = byPlace.get(call.places.at(-1) ?? -1);
+    const place = call.places.at(-1);
+    if (place === undefined) continue;
+    const [counted, last] = [byPlace?.get(place), order.events[place]];
     if (counted !== undefined) call.omitAttempts(counted);
+    // A run from the cache may have a count that the node has lost.
+    else if (call.omitted > 0 && last?.event === "attempt")
+      call.omitAttempts({ count: 0, untilMs: last.untilMs });
   }
 }
 

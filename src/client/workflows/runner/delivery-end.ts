@@ -30,6 +30,7 @@ import type { HistoryWriter } from "./history-writer.ts";
 import { withLeftovers } from "./leftovers.ts";
 import { isOwnFatalError, recordedError } from "./recorded-error.ts";
 import { awaitOutsideStep, Blocked, type End, NewerRun, type Replay } from "./replay.ts";
+import type { RunCache } from "../run-cache.ts";
 import type { RunKeys } from "./run-keys.ts";
 import { setAsideWithin } from "./set-aside.ts";
 import type { SharedOutput } from "./shared-output.ts";
@@ -45,6 +46,7 @@ export interface DeliveryHost {
   readonly code: WorkflowFunction;
   readonly settings: WorkflowSettings;
   readonly sharedOutput: SharedOutput;
+  readonly cache: RunCache;
   /** False once the worker stops: no further step starts. */
   isTaking(): boolean;
   isClosed(): boolean;
@@ -77,14 +79,14 @@ export class DeliveryEnd {
   }
 
   async wait(deadlineMs: number): Promise<boolean> {
-    const { replay, turns } = this.#parts;
+    const { host, held, replay, turns } = this.#parts;
     const { end } = replay;
     // A date may be arbitrarily far away; a run that wakes early just waits again.
     const untilMs = deadlineMs < turns.nowMs + limits.delayMaxMs ? deadlineMs : undefined;
     if (!(await turns.leave({ next: "waiting", ...present({ untilMs }) }))) return false;
     // The code may have seemed to wait for a call while it awaited something else.
-    replay.onStrayCall = replay.onStrayEnd = () => void this.#failWaiting();
-    if (replay.end !== end) await this.#failWaiting();
+    const fail = lateFailure(host, held.session, replay);
+    if (replay.end !== end) await fail();
     return true;
   }
 
@@ -193,19 +195,6 @@ export class DeliveryEnd {
     const hasLeft = await turns.leave(end, last);
     if (hasLeft) host.report(error, id);
     return hasLeft;
-  }
-
-  /** Never rejects. Below feature level 3, the mistake is only reported. */
-  async #failWaiting(): Promise<void> {
-    const { host, held, id, replay } = this.#parts;
-    const { caller } = host.keeper;
-    const error = awaitOutsideStep();
-    replay.onStrayCall = replay.onStrayEnd = undefined;
-    host.report(error, id);
-    if (!caller.supports("lateFailure")) return;
-    await caller
-      .call("workflow.fail", { session: held.session, data: errorJson(error) })
-      .catch((cause: unknown) => host.report(cause, id));
   }
 
   async #block(error: Blocked): Promise<void> {
@@ -332,6 +321,26 @@ export class DeliveryEnd {
   }
 }
 
+/**
+ * Makes a stray call fail the waiting run, and returns the function that does so. That never rejects,
+ * and does not keep the delivery in memory. Below feature level 3, it only reports the mistake.
+ */
+function lateFailure(host: DeliveryHost, session: string, replay: Replay): () => Promise<void> {
+  const { caller } = host.keeper;
+  const { id } = replay.parts;
+  const fail = async (): Promise<void> => {
+    const error = awaitOutsideStep();
+    replay.onStrayCall = replay.onStrayEnd = undefined;
+    host.report(error, id);
+    if (!caller.supports("lateFailure")) return;
+    await caller
+      .call("workflow.fail", { session, data: errorJson(error) })
+      .catch((cause: unknown) => host.report(cause, id));
+  };
+  replay.onStrayCall = replay.onStrayEnd = () => void fail();
+  return fail;
+}
+
 /** Version 0.5.0 did not record whether a step has an undo. */
 function mayNeedUndo(event: HistoryEvent): boolean {
   if (!("type" in event)) return event.event === "started" && event.lost === undefined;
@@ -339,7 +348,7 @@ function mayNeedUndo(event: HistoryEvent): boolean {
   return event.rules === undefined && event.type === "step" && event.event === "done";
 }
 
-function errorJson(error: unknown, facts?: Partial<StoredRunError>): string {
+export function errorJson(error: unknown, facts?: Partial<StoredRunError>): string {
   return JSON.stringify({ ...recordedError(error), ...facts });
 }
 

@@ -3,7 +3,7 @@
  *
  * The code receives an outcome before its record is durable, which is safe because the code has no
  * side effects of its own. This file enforces that no step starts, and no group is sent, while a
- * record that led to it is unwritten. A run that only waits is stored, and its function is dropped.
+ * record that led to it is unwritten. A run that only waits is stored, and offered to the cache.
  */
 import { assert, must } from "../../../base/assert.ts";
 import { TrubaError } from "../../../base/errors.ts";
@@ -16,7 +16,6 @@ import type { DeliveredRun } from "../../../protocol/verbs/workflow-verbs.ts";
 import type { HeldSession } from "../../sessions/held-session.ts";
 import { inStepSpan } from "../../traced-caller.ts";
 import { type AtomicCall, AtomicSteps, AtomicFailure, isAtomic } from "./atomic-step.ts";
-import { encodeInput } from "./call-inputs.ts";
 import { type Call, stopperOf } from "./call-tree.ts";
 import { callText } from "./calls.ts";
 import { DeliveryEnd, type DeliveryHost } from "./delivery-end.ts";
@@ -24,8 +23,9 @@ import { type CallOutcome, HistoryWriter } from "./history-writer.ts";
 import { noteLoss } from "./leftovers.ts";
 import { PushOrder, withoutLaterPushes } from "./push-order.ts";
 import { Repeats } from "./repeats.ts";
-import { Replay } from "./replay.ts";
+import type { Replay } from "./replay.ts";
 import { RunKeys } from "./run-keys.ts";
+import type { RunMemory } from "./run-memory.ts";
 import { OutputWriter } from "./step-output.ts";
 import { type EndedAttempt, failedAttempt, Steps } from "./steps.ts";
 import { Stops } from "./stops.ts";
@@ -42,7 +42,7 @@ export class RunDelivery {
   isIsolated = false;
   readonly #host: DeliveryHost;
   readonly #held: HeldSession;
-  readonly #delivered: DeliveredSession;
+  readonly #memory: RunMemory;
   readonly #run: DeliveredRun;
   readonly #replay: Replay;
   readonly #turns: Turns;
@@ -68,22 +68,26 @@ export class RunDelivery {
   /** A step has started without a write before it, as the first of a delivery does. */
   #hasUnnamedSteps = false;
 
-  constructor(host: DeliveryHost, held: HeldSession, delivered: DeliveredSession) {
-    const { keeper, definition, code } = host;
+  constructor(
+    host: DeliveryHost,
+    held: HeldSession,
+    delivered: DeliveredSession,
+    memory: RunMemory,
+  ) {
+    const { keeper, definition } = host;
     const { caller } = keeper;
     const run = must(delivered.run, "the session of a workflow is not a run");
-    const { id, version } = run;
+    const { id } = run;
     const report = (error: unknown, call?: CallName): void => host.report(error, id, call);
     const onFull = (error: unknown, tries: number): void => {
       if (!host.isTaking()) throw error;
       if (tries === 1) report(error);
     };
     const turns = new Turns(
-      { keeper, held, onFull, silenceMs: host.settings.silenceMs },
+      { keeper, held, memory, onFull, silenceMs: host.settings.silenceMs },
       delivered,
     );
-    const { random } = caller;
-    const replay = new Replay({ definition, code, id, version, random, nowMs: turns.nowMs });
+    const { replay } = memory;
     const keys = new RunKeys(delivered, run, replay.renewals);
     const keyOf = (call: CallName): string => keys.ofCall(call);
     const of = runText({ workflow: definition.name, id });
@@ -96,7 +100,7 @@ export class RunDelivery {
     });
     this.#host = host;
     this.#held = held;
-    this.#delivered = delivered;
+    this.#memory = memory;
     this.#run = run;
     this.#replay = replay;
     this.#turns = turns;
@@ -136,7 +140,7 @@ export class RunDelivery {
       mayBegin: (call) => this.#mayBegin(call),
     });
     this.#tasks = new TaskStops({ caller, replay, turns, history, keys, waits: this.#waits });
-    this.#pushes = new PushOrder({ replay, turns, history, report });
+    this.#pushes = new PushOrder({ replay, turns, history, report, recorded: memory.refusals });
     const due = (): Call[] => this.#due();
     this.#stops = new Stops({
       caller,
@@ -155,7 +159,6 @@ export class RunDelivery {
     this.#end = new DeliveryEnd({ host, held, id, blockedCount, replay, turns, history, keys });
     this.#atomics = new AtomicSteps({ keeper, turns, history, keys });
     held.onNudge = this.#askNode;
-    replay.encodeInput = (call) => encodeInput(call, keeper);
     replay.onStrayCall = () => this.#strayCall();
   }
 
@@ -187,22 +190,28 @@ export class RunDelivery {
   }
 
   async #work(): Promise<void> {
-    const events = await this.#replay.run(this.#delivered.records);
-    restoreAttemptCounts(this.#replay.calls, this.#run.attempts);
-    const last = events.at(-1);
+    if (this.#replay.deliveredCount < 0) await this.#replay.run(this.#memory.records);
+    restoreAttemptCounts(this.#replay, this.#run.attempts);
+    const { order, deliveredCount, wasRetried } = this.#replay;
+    // An earlier delivery has dealt with the last event, if this worker has kept the run since.
+    const last = this.#memory.hasNewRecords ? order.events.at(-1) : undefined;
     if (last?.event === "rewind" && this.#turns.cancelRequest === undefined)
       await this.#replay.checkKeptNames();
     if (last !== undefined && "slot" in last) await this.#atomics.expireLastReceipt(last);
-    this.#followsFailure = last?.event === "failed";
-    if (events.some(({ event }) => event === "failed" || event === "rewind")) this.#followRetry();
+    this.#followsFailure = order.events.at(-1)?.event === "failed";
+    if (wasRetried) this.#followRetry();
     for (const call of this.#inDoubt()) {
+      if ((this.#turns.cancelRequest ?? stopperOf(call)) !== undefined) {
+        if (this.#memory.fenced.has(call)) continue;
+        this.#memory.fenced.add(call);
+      }
       await this.#history.addValues();
       if (this.#turns.hasUnwritten) await this.#turns.flush();
       this.#applying = [call];
       await this.#atomics.takeOver(call);
       this.#applying = [];
     }
-    if (last?.event === "rewind") await this.#repeats?.noteUnrecorded(events.length - 1);
+    if (last?.event === "rewind") await this.#repeats?.noteUnrecorded(deliveredCount - 1);
     // Force a write, which clears the run's blocked state.
     if (this.#run.state === "blocked") this.#turns.isStale = true;
     for (;;) {
@@ -219,13 +228,14 @@ export class RunDelivery {
 
   /** The groups and pushes that a previous worker may have sent. */
   #inDoubt(): AtomicCall[] {
-    const { calls, order } = this.#replay;
-    const open = [...calls.open.values()]
+    const { order } = this.#replay;
+    const open = this.#pushes
+      .admittedBefore(this.#repeats !== undefined)
       .filter(isAtomic)
       .filter(({ key }) => order.keptOf(key).length === 0);
     if (open.length < 2) return open;
     const startable = this.#startable().filter((call) => !this.#repeats?.mayHold(call));
-    return this.#pushes.inDoubt(open, startable, this.#repeats !== undefined);
+    return this.#pushes.inDoubt(open, startable);
   }
 
   #followRetry(): void {
@@ -234,6 +244,7 @@ export class RunDelivery {
       this.#turns.cancelRequest === undefined && this.#stops.advance();
     this.#repeats = new Repeats({
       replay: this.#replay,
+      retried: this.#memory.retried,
       turns: this.#turns,
       history: this.#history,
       advanceStops,
@@ -435,12 +446,17 @@ export class RunDelivery {
     if (this.#due().length > 0) return turns.leave({ next: "release" });
     const isStopping =
       turns.cancelRequest !== undefined || (!end?.isAbrupt && this.#stops.isWaiting);
-    if (end === undefined || isStopping || this.#pending().length > 0)
-      return this.#end.wait(this.#deadlineMs());
+    if (end === undefined || isStopping || this.#pending().length > 0) return this.#wait();
     return this.#end.finish(
       end,
-      this.#followsFailure && turns.records.length === this.#delivered.records.length,
+      this.#followsFailure && turns.records.length === this.#replay.deliveredCount + 1,
     );
+  }
+
+  #wait(): Promise<boolean> {
+    const stored = this.#end.wait(this.#deadlineMs());
+    this.#host.cache.offer(this.#held.session, this.#memory, stored);
+    return stored;
   }
 
   #strayCall(): void {

@@ -21,13 +21,13 @@ interface PushOrderParts {
   readonly replay: Replay;
   readonly turns: Turns;
   readonly history: HistoryWriter;
+  /** The recorded refusals, up to this place. */
+  readonly recorded: { count: number; place: number };
   readonly report: (error: unknown, call: Call) => void;
 }
 
 export class PushOrder {
   readonly #parts: PushOrderParts;
-  /** The recorded refusals, up to this place. */
-  readonly #recorded = { count: 0, place: 0 };
   #refusals: Map<Call, { readonly untilMs: number; readonly seen: number }> | undefined;
 
   constructor(parts: PushOrderParts) {
@@ -42,17 +42,23 @@ export class PushOrder {
     return refusal?.seen === this.#parts.turns.seen ? refusal.untilMs : call.untilMs;
   }
 
+  /** Includes all work that a previous worker has not had queued. Its concurrency may be higher. */
+  admittedBefore(wasRetried: boolean): Call[] {
+    const { open, index } = this.#parts.replay.calls;
+    // The items that a retry has queued were queued for that worker too.
+    const addsQueued = index.hasHadQueued && (!wasRetried || this.#followsRetry());
+    return addsQueued ? [...open.values()] : index.work.list();
+  }
+
   /**
    * The calls that a previous worker may have applied without recording that. It cannot have passed
    * one of `startable`, except that version 0.6.0 passes a call with a recorded attempt.
    */
-  inDoubt(open: AtomicCall[], startable: readonly Call[], wasRetried: boolean): AtomicCall[] {
+  inDoubt(open: AtomicCall[], startable: readonly Call[]): AtomicCall[] {
     // Other calls were startable before the retry.
     if (this.#followsRetry()) return open;
     const unpassed = new Set(startable.filter(({ attempts }) => attempts === 0));
-    // The items that a retry has queued were queued for that worker too.
-    const admitted = wasRetried ? open.filter(({ isQueued }) => !isQueued) : open;
-    return withoutLaterPushes(admitted, (call) => unpassed.has(call));
+    return withoutLaterPushes(open, (call) => unpassed.has(call));
   }
 
   /** Postpones a push that has got QUEUEFULL. False if the history is full. */
@@ -60,7 +66,7 @@ export class PushOrder {
     const { replay, turns, history, report } = this.#parts;
     const { nowMs, knownAtMs, seen } = turns;
     const recorded = call.attempts > 0 ? replay.order.events[call.places.at(-1) ?? -1] : undefined;
-    const lastPush = [...replay.calls.open.values()].findLast(
+    const lastPush = replay.calls.index.awaited.findLast(
       ({ begun }) => begun?.task?.queue === call.push.queue,
     )?.begun;
     const isShown = recorded !== undefined || (lastPush !== undefined && this.#hasManyRecords());
@@ -83,11 +89,12 @@ export class PushOrder {
   }
 
   #hasManyRecords(): boolean {
-    const { events } = this.#parts.replay.order;
-    for (const event of events.slice(this.#recorded.place))
-      if (event.event === "attempt" && event.error.code === "QUEUEFULL") this.#recorded.count++;
-    this.#recorded.place = events.length;
-    return this.#recorded.count >= limits.fullQueueRecordsCount;
+    const { replay, recorded } = this.#parts;
+    const { events } = replay.order;
+    for (const event of events.slice(recorded.place))
+      if (event.event === "attempt" && event.error.code === "QUEUEFULL") recorded.count++;
+    recorded.place = events.length;
+    return recorded.count >= limits.fullQueueRecordsCount;
   }
 
   /** Whether no call has got a record since a retry. */

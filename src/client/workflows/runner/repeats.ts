@@ -15,13 +15,15 @@ import {
 import { type Call, hasUndo, stopperOf } from "./call-tree.ts";
 import { callText } from "./calls.ts";
 import type { CallOutcome, HistoryWriter } from "./history-writer.ts";
-import { type PastCall, PastCalls } from "./past-calls.ts";
+import type { PastCall, PastCalls } from "./past-calls.ts";
 import type { Replay } from "./replay.ts";
+import type { RetriedCalls } from "./retried-calls.ts";
 import type { Turns } from "./turns.ts";
-import { KeptEvents } from "./kept-events.ts";
+import type { KeptEvents } from "./kept-events.ts";
 
 interface RepeatsParts {
   readonly replay: Replay;
+  readonly retried: RetriedCalls;
   readonly turns: Turns;
   readonly history: HistoryWriter;
   /** Works on the scopes that end. Returns whether anything has changed. */
@@ -35,21 +37,19 @@ const noteMaxCount = 2_000;
 
 export class Repeats {
   readonly #parts: RepeatsParts;
-  readonly #past = new PastCalls();
-  /** The calls whose keys are not certain yet. */
-  readonly #undecided = new Set<Call>();
-  /** Of those, the ones that were made since the last check for doubtful calls. */
-  readonly #unchecked: Call[] = [];
+  readonly #past: PastCalls;
+  readonly #undecided: Set<Call>;
+  readonly #unchecked: Call[];
   readonly #kept: KeptEvents;
   readonly #held = new Set<Call>();
 
   constructor(parts: RepeatsParts) {
     this.#parts = parts;
+    this.#past = parts.retried.past;
+    this.#undecided = parts.retried.undecided;
+    this.#unchecked = parts.retried.unchecked;
+    this.#kept = parts.retried.kept;
     parts.history.amend = (call, happened) => this.#withFormerValues(call, happened);
-    const { calls, order } = parts.replay;
-    this.#kept = new KeptEvents(order);
-    for (const call of calls.open.values()) this.#add(call);
-    calls.onAdd = (call) => this.#add(call);
   }
 
   /** A call that the retry has named runs even if another failure has ended the code. */
@@ -117,12 +117,6 @@ export class Repeats {
         await history.addOfRun({ event: "started", call, lost: "code" });
     }
     return orphans.length > 0;
-  }
-
-  #add(call: Call): void {
-    this.#undecided.add(call);
-    this.#unchecked.push(call);
-    this.#kept.add(call);
   }
 
   #follow(): void {

@@ -18,6 +18,7 @@ import { reasonOf } from "../../../protocol/reason.ts";
 import {
   type CallEvent,
   decodeHistory,
+  decodeLaterEvents,
   type History,
   type HistoryEvent,
   keyOfCall,
@@ -101,16 +102,24 @@ export class Replay implements ContextHost {
   readonly #causes: number[] = [];
   /** Whether the code may be running: an outcome was settled, and microtasks are left. */
   #isInCode = false;
+  /** A delivery appends to this array. */
   #records: readonly Uint8Array[] = [];
+  #deliveredCount = -1;
+  #hasDiverged = false;
+  #wasRetried = false;
 
   constructor(parts: ReplayParts) {
     this.parts = parts;
     this.values = new RunValues(parts.random, parts.nowMs ?? 0, this.order);
   }
 
-  /** The number of events that {@link run} has got. */
+  /** The number of events that {@link run} and {@link maybeExtend} have got, or -1 before them. */
   get deliveredCount(): number {
-    return this.#records.length - 1;
+    return this.#deliveredCount;
+  }
+
+  get wasRetried(): boolean {
+    return this.#wasRetried;
   }
 
   /** Runs the code, feeds it the history and returns the events. Rejects with {@link Blocked}. */
@@ -127,6 +136,7 @@ export class Replay implements ContextHost {
     const final = new HistoryOrder(events);
     final.skip(skips);
     this.#records = records;
+    this.#deliveredCount = events.length;
     const lastOld = events.findLastIndex(({ rules }) => rules === undefined);
     if (lastOld >= 0) this.rules = 1;
     if (events.length > 0) this.#sentInputs = callsWithSentInput(events, final.applied);
@@ -140,6 +150,38 @@ export class Replay implements ContextHost {
       if (place === lastOld) this.rules = 2;
     }
     return events;
+  }
+
+  /**
+   * Applies the records that follow those which it has. False if only a replay from the start gives
+   * the right state, or can tell that the run is blocked. This one is then unusable.
+   */
+  async maybeExtend(records: readonly Uint8Array[]): Promise<boolean> {
+    this.onStrayCall = this.onStrayEnd = undefined;
+    this.#records = records;
+    this.#deliveredCount = records.length - 1;
+    try {
+      const events = decodeLaterEvents(records, this.order.events);
+      // These change how earlier events apply.
+      if (this.#hasDiverged || events.some((event) => isRetry(event) || event.rules === undefined))
+        return false;
+      this.values.loadFixed(events);
+      this.#sentInputs = callsWithSentInput(events, undefined, this.#wasRetried);
+      for (const event of events) {
+        if (event.event === "reuse")
+          for (const each of event.places) if (this.order.kept.has(each)) await this.reuse(each);
+        await this.apply(event);
+      }
+      return !this.#hasDiverged;
+    } catch {
+      // The replay from the start reports the error, if it has it too.
+      return false;
+    }
+  }
+
+  /** Its state no longer follows from the records alone, so the next delivery must not use it. */
+  diverge(): void {
+    this.#hasDiverged = true;
   }
 
   /** Applies the next event of the history. Rejects with {@link Blocked}. */
@@ -246,11 +288,13 @@ export class Replay implements ContextHost {
 
   /** Ends the code with an error that it cannot catch: a `catch` would start compensating. */
   fail(error: unknown): void {
+    this.diverge();
     this.#endCode({ next: "failed", value: error, isAbrupt: true });
   }
 
   /** As {@link fail}, even if the code has ended in another way. */
   overrule(error: unknown): void {
+    this.diverge();
     this.scopes.endCode();
     this.end = { next: "failed", value: error, isAbrupt: true };
   }
@@ -275,8 +319,13 @@ export class Replay implements ContextHost {
   }
 
   admitsCall(): boolean {
-    if (!this.#isInCode) this.onStrayCall?.();
+    if (!this.#isInCode) this.#stray(this.onStrayCall);
     return this.#isInCode && !this.scopes.isCodeOver;
+  }
+
+  #stray(listener: (() => void) | undefined): void {
+    this.diverge();
+    listener?.();
   }
 
   get #isCancelled(): boolean {
@@ -286,7 +335,7 @@ export class Replay implements ContextHost {
   async #start(history: History): Promise<void> {
     const { definition, code, checksSchemas } = this.parts;
     const ended = (end: End): void => {
-      if (!this.#isInCode) this.onStrayEnd?.();
+      if (!this.#isInCode) this.#stray(this.onStrayEnd);
       this.#endCode(end);
     };
     try {
@@ -306,6 +355,7 @@ export class Replay implements ContextHost {
   #observe(event: HistoryEvent): void {
     this.calls.place = this.order.events.length;
     this.order.add(event);
+    this.#wasRetried ||= isRetry(event);
     if (event.rules === 3) this.rules = 3;
     if (event.event === "rewind") this.scopes.undone.clear();
     if (event.settlesLosers) this.scopes.losers.enable();
@@ -468,6 +518,10 @@ export class Replay implements ContextHost {
     else if (next !== undefined) does = "ends before it";
     return new Blocked(`history has ${recorded}, code ${does}`);
   }
+}
+
+function isRetry({ event }: HistoryEvent): boolean {
+  return event === "failed" || event === "rewind";
 }
 
 function decoded(records: readonly Uint8Array[]): History {

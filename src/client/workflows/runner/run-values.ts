@@ -44,8 +44,7 @@ export class RunValues {
 
   /** Reads the recorded values, and returns the input. Rejects if the schema refuses a new run. */
   async load({ input, events }: History, schema: WorkflowValue): Promise<unknown> {
-    for (const event of events)
-      if (event.event === "values") this.#fixed = { ...event, ...this.#fixed };
+    this.loadFixed(events);
     this.#startMs = events[0]?.atMs ?? this.#startMs;
     if (!schema.hasSchema && this.#fixed.input === undefined) return input;
     const isAccepted = events.some(
@@ -56,6 +55,12 @@ export class RunValues {
       : await changeBySchema(schema, input, limits.runValueMaxBytes);
     if (change !== undefined) this.#fix({ input: change });
     return acceptedOutput(schema, input, this.#fixed.input);
+  }
+
+  /** The code uses a value before the event that records it. */
+  loadFixed(events: readonly HistoryEvent[]): void {
+    for (const event of events)
+      if (event.event === "values") this.#fixed = { ...event, ...this.#fixed };
   }
 
   /** Also gets the events that a retry skips, so that the values after them stay the same. */

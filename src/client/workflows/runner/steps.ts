@@ -10,7 +10,7 @@ import { type Abortable, type Attempt, HandlerTimeout } from "../../attempt.ts";
 import type { Caller } from "../../caller.ts";
 import { FatalError } from "../../fatal-error.ts";
 import { jsonText } from "../../json-value.ts";
-import { inStepSpan } from "../../traced-caller.ts";
+import { inCallContext, inStepSpan } from "../../traced-caller.ts";
 import { type Call, stopperOf } from "./call-tree.ts";
 import { callText, type Retries, type StepAsk } from "./calls.ts";
 import type { CallOutcome } from "./history-writer.ts";
@@ -89,7 +89,9 @@ export class Steps {
       hasEnded: false,
     };
     this.running.set(call, running);
-    const attempt = call.inContext(() => this.#attempt(call, running));
+    const attempt = inCallContext(this.#parts.caller, call.inContext, () =>
+      this.#attempt(call, running),
+    );
     void attempt.then((ended) => {
       if (!running.hasEnded) return this.#end(running, ended);
       if (ended.happened.event !== "done") return;

@@ -19,6 +19,7 @@ import { type Caller, refusedCode } from "../../caller.ts";
 import type { HeldSession } from "../../sessions/held-session.ts";
 import type { SessionKeeper } from "../../sessions/session-keeper.ts";
 import { Unstored } from "../../sessions/next-operation.ts";
+import type { RunMemory } from "./run-memory.ts";
 import { type Slice, type Unwritten, UnwrittenEntries } from "./unwritten.ts";
 
 export type TurnEnd = Pick<
@@ -56,12 +57,12 @@ export class Turns {
   /** The counts of `counted-attempts.ts`, if they have changed. */
   unwrittenAttempts: string | undefined;
   /** The history, including unwritten records. */
-  readonly records: Uint8Array[];
-  bytes: number;
+  readonly records: readonly Uint8Array[];
   readonly unwritten = new UnwrittenEntries();
   readonly #keeper: SessionKeeper;
   readonly #caller: Caller;
   readonly #held: HeldSession;
+  readonly #memory: RunMemory;
   readonly #onFull: (error: unknown, tries: number) => void;
   #hasSeenCancel = false;
   #inFlight: Promise<unknown> | undefined;
@@ -71,10 +72,11 @@ export class Turns {
     parts: {
       keeper: SessionKeeper;
       held: HeldSession;
+      memory: RunMemory;
       silenceMs: number;
       onFull: (error: unknown, tries: number) => void;
     },
-    { records, run }: DeliveredSession,
+    { run }: DeliveredSession,
   ) {
     this.#keeper = parts.keeper;
     this.#caller = parts.keeper.caller;
@@ -86,8 +88,13 @@ export class Turns {
     // This time is the node's, and the worker's estimate may lag behind it.
     this.heldAtMs = atMs - parts.silenceMs / 2;
     this.seen = sent;
-    this.records = [...records];
-    this.bytes = records.reduce((sum, { length }) => sum + length, 0);
+    this.#memory = parts.memory;
+    this.records = parts.memory.records;
+  }
+
+  /** The size of {@link records}. */
+  get bytes(): number {
+    return this.#memory.bytes;
   }
 
   /** Whether a record is unwritten. Nothing depends on events. */
@@ -199,8 +206,7 @@ export class Turns {
 
   #count({ record, used }: Unwritten): void {
     if (used !== undefined) this.#use(used);
-    this.records.push(record);
-    this.bytes += record.length;
+    this.#memory.add(record);
   }
 
   /** Returns the handled children that are left for the last turn. */

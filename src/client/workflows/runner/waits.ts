@@ -212,7 +212,10 @@ export class Waits {
     // Going back may have taken back the stop. The task is then pushed again.
     const isStopping = (cancelRequest ?? stopperOf(call)) !== undefined;
     if (outcome.event === "done" || !(isStopping || reply.wasStopped)) return outcome;
-    if (isStopping && hasHandlerFinished(reply)) call.loseResult();
+    if (isStopping && hasHandlerFinished(reply)) {
+      call.loseResult();
+      this.#parts.replay.diverge();
+    }
     if (reply.givenUpAfterMs !== undefined)
       this.#parts.report(new Error(outcome.error.message), call);
     return { ...outcome, event: "attempt", startedAtMs: call.begun?.atMs ?? nowMs, untilMs: nowMs };

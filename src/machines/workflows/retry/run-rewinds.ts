@@ -7,6 +7,7 @@ import { encodeEvent } from "../../../protocol/workflow-history.ts";
 import { isFromUser, isOpenRun } from "../../../protocol/verbs/workflow-verbs.ts";
 import type { Moment } from "../../machine.ts";
 import type { ErrorOutcome } from "../../outcome.ts";
+import { countingRecord } from "../../sessions/history-parts.ts";
 import type { SessionLifecycle } from "../../sessions/session-lifecycle.ts";
 import { RunCallStates, endNameOf, isFailure } from "./call-states.ts";
 import type { NamingRetry } from "./retry-check.ts";
@@ -128,11 +129,7 @@ export class RunRewinds {
     const { records, rows } = this.#tables.sessions;
     const session = sessionOf(this.#tables, run);
     records.put(run.number, session.recordsCount, record);
-    rows.put({
-      ...session,
-      recordsCount: session.recordsCount + 1,
-      bytes: session.bytes + record.length,
-    });
+    rows.put(countingRecord(this.#tables.sessions, session, record));
   }
 }
 

@@ -1,5 +1,7 @@
 /** Plays a plan of the ledger check on one node with a virtual clock, and crashes its workers. */
+import { withLimits } from "../../../../simulator/cluster/small-limits.ts";
 import { pick } from "../../../../simulator/draws.ts";
+import { drawCaches, eagerCacheLimits } from "../../../../simulator/ledger/cache-modes.ts";
 import type { Evidence } from "../../../../simulator/ledger/evidence.ts";
 import { LedgerCheck } from "../../../../simulator/ledger/ledger-check.ts";
 import { type Plan } from "../../../../simulator/ledger/program.ts";
@@ -15,7 +17,11 @@ import { WorkerProcess } from "./random-process.ts";
 /** A run that loses more workers in a row makes the next one pause all others. */
 const crashesMaxCount = 4;
 
-export async function playOnOneNode(plan: Plan): Promise<Evidence> {
+export function playOnOneNode(plan: Plan): Promise<Evidence> {
+  return withLimits(eagerCacheLimits, () => play(plan));
+}
+
+async function play(plan: Plan): Promise<Evidence> {
   using _ = keepAlive();
   const clock = new VirtualClock();
   const random = new SeededRandom(plan.seed + 2);
@@ -49,7 +55,7 @@ export async function playOnOneNode(plan: Plan): Promise<Evidence> {
     processes.push(process);
     const own = new Truba(process.channel, { ...seams, clock: process.clock });
     const sender = { clock: process.clock, mayHaveLost: (atMs: number) => atMs >= crashedAtMs };
-    check.workOnRuns(own, sender);
+    for (const cache of drawCaches(random)) check.workOnRuns(own, sender, cache);
     if (crashesHandlers) check.workOnTasks(own, sender);
   };
 

@@ -1,5 +1,7 @@
 /** Plays a random program to its end, with its children, outside events and interruptions. */
 import assert from "node:assert/strict";
+import { drawCaches } from "../../../../simulator/ledger/cache-modes.ts";
+import { partitionOfSlot, slotOfName } from "../../../../src/slots/slots.ts";
 import { must } from "../../../../src/base/assert.ts";
 import { delay } from "../../../../src/base/time/clock.ts";
 import { silentLogger } from "../../../../src/base/logger.ts";
@@ -270,14 +272,18 @@ export class Play {
       const { code, message } = error as TrubaError;
       if (!expectedReport.test(`${code} ${message}`)) this.#problems.push(error);
     };
-    const worker = new Truba(
+    const runs = new Truba(
       process.channel,
       { clock: process.clock, random, logger: silentLogger },
       { timeout: "1d" },
-    )
-      .workflows(definition)
-      .work({ onError }, (ctx, input) => this.#code(ctx, input as Input, process));
-    this.#worker = { process, stop: () => worker.stop() };
+    ).workflows(definition);
+    const workers = drawCaches(random).map((cache) =>
+      runs.work({ onError, ...cache }, (ctx, input) => this.#code(ctx, input as Input, process)),
+    );
+    this.#worker = {
+      process,
+      stop: async () => void (await Promise.all(workers.map((each) => each.stop()))),
+    };
   }
 
   async #interrupt<T>(process: WorkerProcess, send: () => Promise<T>): Promise<T> {
@@ -311,9 +317,16 @@ export class Play {
     return send();
   }
 
-  #delivered({ session, run, records }: DeliveredSession): void {
+  #delivered({ session, run }: DeliveredSession): void {
     const { id, restarts } = must(run);
-    const { input, events } = decodeHistory(records);
+    // The delivery has only the last records.
+    const { partitions } = this.#stage.node;
+    const { stack } = must(partitions[partitionOfSlot(slotOfName(session), partitions.length)]);
+    const stored = stack.workflows.reads.read({
+      verb: "workflow.history",
+      request: { workflow: "random", id },
+    });
+    const { input, events } = decodeHistory("records" in stored ? stored.records : []);
     if (!this.#bySession.has(session) && this.#run(id).lives.length > 0) {
       this.runs.set(`${id} before ${session}`, this.#run(id));
       this.runs.delete(id);

@@ -1,5 +1,7 @@
 /** Runs plays on one node, then the checks that must wait until all their workers have stopped. */
 import assert from "node:assert/strict";
+import { withLimits } from "../../../../simulator/cluster/small-limits.ts";
+import { eagerCacheLimits } from "../../../../simulator/ledger/cache-modes.ts";
 import { SeededRandom } from "../../../../src/base/seeded-random.ts";
 import { delay } from "../../../../src/base/time/clock.ts";
 import { VirtualClock } from "../../../../src/base/time/virtual-clock.ts";
@@ -14,10 +16,14 @@ import { forGood } from "./random-program.ts";
 /** The tables of sessions, runs, receipts, messages and replies, with all that belongs to them. */
 const tableIds = [7, 8, 20, 33, 34, 35, 37, 39, 40, 41, 42];
 
+type PlayAll = (play: (plan: Omit<Plan, "id">) => Promise<Play>) => Promise<unknown>;
+
 /** Calls `playAll` with a function that plays one plan. Returns the number of plays. */
-export async function playRound(
-  playAll: (play: (plan: Omit<Plan, "id">) => Promise<Play>) => Promise<unknown>,
-): Promise<number> {
+export function playRound(playAll: PlayAll): Promise<number> {
+  return withLimits(eagerCacheLimits, () => playOnNewNode(playAll));
+}
+
+async function playOnNewNode(playAll: PlayAll): Promise<number> {
   using _ = keepAlive();
   const clock = new VirtualClock();
   const random = new SeededRandom(2);
