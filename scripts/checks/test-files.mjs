@@ -93,5 +93,5 @@ export const slowUnitFiles = filesOf(`
   simulator/archive simulator/archive-month
   simulator/cluster simulator/database simulator/deaths simulator/documents simulator/handlers
   simulator/workflows simulator/workload state/checkpoint-store-crash stored values/cluster values/compaction
-  values/derived wal/crash-points wal/retire
+  values/derived values/histories wal/crash-points wal/retire
 `);

@@ -155,6 +155,8 @@ export const featureLevels = {
   boundedCancel: 4,
   /** A signal with a start that follows a cancel starts the next run. */
   signalAfterCancel: 4,
+  /** Finished runs move to disk, their histories give way to new data, and an end keeps its events. */
+  keptHistories: 4,
   /** A run never reuses the event numbers of a removed run with its id. */
   outputBases: 4,
 } as const satisfies Record<string, Level>;

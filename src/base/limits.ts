@@ -230,8 +230,10 @@ export const limits = {
   historyDefaultBytes: 4_194_304,
   /** Highest limit on the size of a run's history that can be set on a workflow. */
   historyMaxBytes: 14_680_064,
-  /** Default total size of finished histories that each partition keeps per workflow. */
+  /** Default total size of finished histories that each partition keeps in memory per workflow. */
   historiesKeepDefaultBytes: 4_194_304,
+  /** The same default where finished histories are on disk. */
+  historiesOnDiskDefaultBytes: 268_435_456,
   /** Default retention time of a finished run's id and result: one day. */
   runKeepDefaultMs: 86_400_000,
   /** Minimum time for which `keepFailed` keeps a run, so that waiting clients get its error. */
@@ -334,8 +336,16 @@ export const limits = {
   favouredPauseMinMs: 1_000,
   /** That pause doubles each time, up to this length. */
   favouredPauseMaxMs: 300_000,
-  /** On a full partition, the readers of a finished run have this long to fetch its events. */
-  fullEventsKeepMs: 5_000,
+  /** The readers of a finished run have at least this long to fetch its events. */
+  finishedEventsKeepMs: 5_000,
+  /** Interval at which a partition moves its finished runs to disk. */
+  offloadEveryMs: 30_000,
+  /** They move sooner once they have this many times the size from which a value stays on disk. */
+  offloadBatchRatio: 128,
+  /** An operation that moves finished runs to disk ends once it has this size. */
+  offloadMaxBytes: 262_144,
+  /** An operation that moves or drops histories ends after this many records and events. */
+  offloadMaxRows: 4_096,
   /** Maximum size of a run's record or error that is stored as changes to a shared sample. */
   sharedErrorMaxBytes: 16_384,
   /** Length to which a nearly full partition cuts the message of an attempt that is repeated. */

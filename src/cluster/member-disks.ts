@@ -5,6 +5,7 @@
  * A nearly full member reports the facts of its disk. A report ages quickly under load, so all that
  * this node has accepted since then counts as stored there too.
  */
+import { must } from "../base/assert.ts";
 import { type DiskFacts, judgeSpace } from "../wal/disk-space.ts";
 import type { DiskSpace } from "../wal/wal-options.ts";
 import type { MemberShortages } from "./cluster-parts.ts";
@@ -79,6 +80,23 @@ export class MemberDisks {
   /** Whether this node's disk is about to stop its log, and the member's is not as full. */
   shouldRelieve(node: number): boolean {
     return this.ownStep >= steps.work && this.#stepOf({ node }) < this.ownStep;
+  }
+
+  /** The space for new data that a majority of the partition's replicas have, as far as is known. */
+  spareBytesOf(partition: number): number {
+    const { node: own, local } = this.#parts;
+    const others = local.holdersOf(partition).filter(({ node }) => node !== local.facts.node);
+    const spares = others.map(({ node }) => {
+      const { freeBytes, neededBytes } = this.#spaces.get(node) ?? plenty;
+      return freeBytes - neededBytes;
+    });
+    const sorted = Float64Array.of(
+      this.ownStep > steps.nothing ? 0 : own.wal.spareBytes,
+      ...spares,
+    ).sort();
+    // The running members may be fewer than that majority.
+    const isRefusing = this.#shortages[partition] !== undefined;
+    return isRefusing ? 0 : must(sorted[Math.floor(others.length / 2)]);
   }
 
   reported(): void {

@@ -129,6 +129,8 @@ export const operationCodes = {
   queueReviveFoundCounted: define(172, { effect: "drains", level: 4 }),
   queueAlterPriorities: define(176, { effect: "configures", level: 4 }),
   queueResults: define(178, "queue.ackmany"),
+  workflowOffload: define(179, { effect: "drains", level: 4 }),
+  workflowTrim: define(180, { effect: "drains", level: 4 }),
   workflowCarry: define(184, "workflow.carry"),
   workflowAsk: define(186, "workflow.ask"),
   workflowForget: define(187, "workflow.forget"),

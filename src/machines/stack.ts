@@ -232,10 +232,11 @@ export class MachineStack {
   }
 
   #applyNew(operation: OperationReader, moment: Moment): Outcome {
-    // These use no number, so a new database's ids and versions do not depend on them.
+    // These use no number, so ids and versions do not depend on them.
     if (
       operation.code !== operationCodes.levelSet &&
-      operation.code !== operationCodes.thresholdSet
+      operation.code !== operationCodes.thresholdSet &&
+      operation.code !== operationCodes.workflowOffload
     )
       moment.number++;
     if (operation.code === operationCodes.group) return this.#applyAtomic(operation, moment);

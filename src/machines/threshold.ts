@@ -21,12 +21,16 @@ import { type TableSlots, sharedSettings } from "./row-slots.ts";
 import { signalReferences } from "./sessions/session-notes.ts";
 import { sessionReferences } from "./sessions/session-records.ts";
 import { SingleRow } from "./single-row.ts";
+import { offloadedReferences } from "./workflows/finished/offloaded-rows.ts";
+import { outputReferences } from "./workflows/output-rows.ts";
 
 const tableId = 43;
 
 /** A reference in any other table would not keep its file. */
 export const referringTables: readonly ReferringTable[] = [
   recordReferences,
+  offloadedReferences,
+  outputReferences,
   taskReferences,
   bundleReferences,
   doneTaskReferences,

@@ -1,4 +1,5 @@
 /** Finds the item of each value on disk, under the names by which a user can reach it. */
+import { must } from "../base/assert.ts";
 import { escaped } from "../base/shown-value.ts";
 import { workflowOfKind } from "../protocol/workflow-names.ts";
 import type { State } from "../state/state.ts";
@@ -11,6 +12,8 @@ import { signalReferences } from "./sessions/session-notes.ts";
 import { sessionReferences } from "./sessions/session-records.ts";
 import type { MachineStack } from "./stack.ts";
 import { referringTables } from "./threshold.ts";
+import { offloadedReferences } from "./workflows/finished/offloaded-rows.ts";
+import { outputReferences } from "./workflows/output-rows.ts";
 
 /** For example `task 17` in the group `queue "emails"`. Both are safe to print. */
 export type ValueHolder = Readonly<Record<"group" | "item", string>>;
@@ -24,6 +27,8 @@ export function needsPurge(item: string): boolean {
   return /^(done|result of) task/.test(item);
 }
 
+const sessionTables = [sessionReferences, signalReferences, offloadedReferences, outputReferences];
+
 type Row = Parameters<ReferringTable["itemOf"]>[0];
 
 /** Not shortened, because a command needs the whole name. */
@@ -36,9 +41,11 @@ export function eachValueHolder(
   visit: (reference: Reference, holder: () => ValueHolder) => void,
 ): void {
   const queues = stack.queues.namesByNumber();
+  const outputOwners = stack.workflows.runsByOutputKey();
   const holderOf = (layout: ReferringTable, row: Row, index: number): ValueHolder => {
-    if (layout === sessionReferences || layout === signalReferences) {
-      const number = row.key.readDoubleLE();
+    if (sessionTables.includes(layout)) {
+      const key = row.key.readDoubleLE();
+      const number = layout === outputReferences ? must(outputOwners.get(key)) : key;
       const { kind, id } = stack.workflows.kindAndId(number) ?? stack.sessions.kindAndId(number);
       const workflow = workflowOfKind(kind);
       return workflow === undefined

@@ -105,6 +105,7 @@ export class MemoryLimit {
   /** The growth class that each partition admits. Used only in a spread cluster. */
   #admitsIn: readonly Growth[] = [];
   #pressureIn: readonly number[] = [];
+  #fills: readonly Fill[] = [];
   #fitsBegunIn = "true";
   #sizes: Sizes = [];
   /** The local sizes just before each report from another member arrived. */
@@ -151,6 +152,12 @@ export class MemoryLimit {
 
   pressureIn(partition: number): number {
     return this.#pressureIn[partition] ?? 0;
+  }
+
+  /** How much the data may grow before a replica of the partition is close to refusing more. */
+  freeBytesIn(partition: number): number {
+    const ratio = this.#ratioIn(partition);
+    return ratio === 0 ? Infinity : this.dataBytes * (resumeRatio / ratio - 1);
   }
 
   /** Called after each turn, so it only compares counters unless the data has grown or shrunk. */
@@ -218,13 +225,21 @@ export class MemoryLimit {
       fills.push(this.#fillOf(member, memory, use));
     }
     fills.sort((a, b) => b.ratio - a.ratio);
+    this.#fills = fills;
     this.#admit(fills);
-    this.#updatePressure(fills);
+    this.#updatePressure();
   }
 
-  #updatePressure(fills: readonly Fill[]): void {
-    const { partitions, peers } = this.#parts.node;
-    const { directory } = peers;
+  /** The fill of the partition's fullest replica. */
+  #ratioIn(partition: number): number {
+    const { directory } = this.#parts.node.peers;
+    const hasReplica = ({ node }: Fill) =>
+      !directory.forwards || directory.hasReplica(node, partition);
+    return this.#fills.find(hasReplica)?.ratio ?? 0;
+  }
+
+  #updatePressure(): void {
+    const { partitions } = this.#parts.node;
     let failureBytes = 0;
     for (const each of partitions) if (!each.isAbsent) failureBytes += each.stack.failureBytes;
     const failuresShare = Math.min(1, failureBytes / (this.dataBytes || 1));
@@ -232,8 +247,7 @@ export class MemoryLimit {
       const admits = this.#admitsIn[id] ?? this.#admits;
       if (admits < growthRanks.finishing) return fullPressure | pressureFlags.refusesResults;
       if (admits < growthRanks.data) return fullPressure;
-      const fill = fills.find(({ node }) => !directory.forwards || directory.hasReplica(node, id));
-      return failurePressure(fill?.ratio ?? 0, failuresShare, this.pressureIn(id));
+      return failurePressure(this.#ratioIn(id), failuresShare, this.pressureIn(id));
     });
   }
 

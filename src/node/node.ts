@@ -48,6 +48,7 @@ import { ReplicaChanges } from "./replicas/replica-changes.ts";
 import { Replicas, ReplicaDamage, type SharedParts } from "./replicas/replicas.ts";
 import { Shutdown } from "./shutdown.ts";
 import { type Identity, levelOfFormat } from "./identity/identity.ts";
+import { HistoryRoom } from "./history-room.ts";
 import { LogWatch } from "./log-watch.ts";
 import { MemoryLimit } from "./memory-limit.ts";
 import { MessageSender } from "./message-sender.ts";
@@ -441,6 +442,16 @@ export class Node {
       incarnation: this.incarnation,
       kinds: options.kinds,
       memoryPressure: (partition) => this.memory.pressureIn(partition),
+      historyLimits: new HistoryRoom({
+        clock,
+        logger,
+        entryMaxBytes: this.#directory.entryMaxBytes,
+        segmentBytes: this.wal.segmentBytes,
+        replicas: () => this.replicas,
+        freeMemoryBytes: (partition) => this.memory.freeBytesIn(partition),
+        spareDiskBytes: (partition) =>
+          this.database === undefined ? this.peers.disks.spareBytesOf(partition) : Infinity,
+      }),
       reserve: new SharedReserve({
         clock,
         replicas: () => this.replicas,

@@ -9,6 +9,7 @@ import type { Moment } from "../machines/machine.ts";
 import { operationCodes } from "../machines/operation.ts";
 import type { OutcomeSink } from "./answer.ts";
 import type { DigestCheck } from "./digest-check.ts";
+import { HistoryDuty, type HistoryParts } from "./history-duty.ts";
 import { RequestIdExpiry } from "./request-id-expiry.ts";
 import { type OwnOperation, ended } from "./own-operations.ts";
 import { PressureDuty, type PressureParts } from "./pressure-duty.ts";
@@ -19,7 +20,8 @@ import type { FailureDetector } from "./failure-detector.ts";
 import { WallClockDuties, type WallParts } from "./wall-duties.ts";
 import type { WriterProgress } from "./writers.ts";
 
-interface LeadershipParts extends WallParts, PressureParts {
+interface LeadershipParts extends WallParts, PressureParts, HistoryParts {
+  readonly partition: WallParts["partition"] & HistoryParts["partition"];
   readonly term: number;
   readonly logClock: LogClock;
   readonly moment: Moment;
@@ -34,6 +36,7 @@ export class Leadership implements OutcomeSink {
   readonly #forgetting: RequestIdExpiry;
   readonly #wall: WallClockDuties;
   readonly #pressure: PressureDuty;
+  readonly #histories: HistoryDuty;
   readonly #reservations = new ReservationExpiry();
   /** Whether a `digest` or `due` operation from this leader is not applied yet. */
   #proposing = false;
@@ -55,6 +58,7 @@ export class Leadership implements OutcomeSink {
     this.#forgetting = new RequestIdExpiry({ ...parts, once: stack.once });
     this.#wall = new WallClockDuties(parts);
     this.#pressure = new PressureDuty(parts);
+    this.#histories = new HistoryDuty(parts);
   }
 
   /** Proposes due operations. Called whenever the log is fully applied and proposing is allowed. */
@@ -64,6 +68,7 @@ export class Leadership implements OutcomeSink {
     this.#forgetting.applied();
     this.#pressure.propose();
     this.#wall.propose();
+    this.#histories.propose();
     if (this.#proposing) return;
     if (digest.isDue(moment.number)) {
       this.#proposing = true;
@@ -79,6 +84,7 @@ export class Leadership implements OutcomeSink {
     const { stack, partition } = this.#parts;
     this.#pressure.tick();
     this.#wall.tick();
+    this.#histories.tick();
     // Nobody can reclaim while the log accepts no writes, so that time does not count.
     const overdue = partition.mayPropose ? this.#reservations.tick(stack.reservations()) : [];
     return [...this.#declareDead(living), ...overdue];

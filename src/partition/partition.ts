@@ -54,6 +54,7 @@ import { Checkpointer } from "./checkpointer.ts";
 import { DigestCheck, type NotedDigest } from "./digest-check.ts";
 import { BatchBuilder, type PipelineLoad } from "./batch-builder.ts";
 import { HeldAnswers } from "./held-answers.ts";
+import type { HistoryLimits } from "./history-duty.ts";
 import { Leadership } from "./leadership.ts";
 import { type Ending, Lifecycle, type Replacement, effectsOf, isReplacement } from "./lifecycle.ts";
 import type { TimeLine } from "./log-alarm.ts";
@@ -111,6 +112,8 @@ export interface PartitionParts {
   readonly targetLevel?: () => number;
   /** The flags of `machines/pressure.ts` that the memory of the replicas calls for. */
   readonly memoryPressure?: (partition: number) => number;
+  /** If absent, finished runs stay in memory. */
+  readonly historyLimits?: HistoryLimits;
   readonly reserve?: SharedReserve;
   /** Called when this node is declared dead (`isDone`) or soon will be: clients lose their work. */
   readonly onCutOff?: (partition: number, isDone: boolean) => void;
@@ -714,6 +717,7 @@ export class Partition implements ProposalTarget {
         logger: this.#parts.logger,
         partition: this,
         memoryPressure: () => this.#parts.memoryPressure?.(this.id) ?? 0,
+        historyLimits: this.#parts.historyLimits,
       });
     }
     const { reachedTerm } = this.log;

@@ -2,7 +2,7 @@
  * Decides which values of a partition become references, and reports the references of its rows to
  * their source. The decisions depend on the log alone, and nothing here reads a file during apply.
  */
-import { must } from "../base/assert.ts";
+import { assert, must } from "../base/assert.ts";
 import { checksum } from "../base/checksum.ts";
 import type { Table } from "../state/table.ts";
 import {
@@ -81,14 +81,17 @@ export class RowValues {
    * entry that is being applied. Bytes that apply has built are in no file.
    */
   toStore(value: Value, isNeededSoon = true): Value {
-    const { length } = value;
-    if (length < this.#minBytes || isReference(value)) return value;
-    const entry = this.#entry;
-    const offset = value.byteOffset - entry.byteOffset;
-    if (value.buffer !== entry.buffer || offset < 0 || offset + length > entry.length) return value;
-    const reference = { position: this.#position, offset, length, checksum: checksum(value) };
+    if (value.length < this.#minBytes || isReference(value) || !this.#isInEntry(value))
+      return value;
+    const reference = this.#referenceTo(value);
     if (isNeededSoon) must(this.#source).offer(reference, value);
     return reference;
+  }
+
+  /** Like {@link toStore}, for bytes of any size that are not needed soon. */
+  referenceTo(bytes: Buffer): Reference {
+    assert(this.#isInEntry(bytes), "a reference must point into the entry that is being applied");
+    return this.#referenceTo(bytes);
   }
 
   /**
@@ -118,6 +121,16 @@ export class RowValues {
     if (position === this.#position)
       return other.equals(this.#entry.subarray(offset, offset + length));
     return this.#compared.get(referenceKey(value))?.equals(other) ?? mayEqual(value, other);
+  }
+
+  #isInEntry({ buffer, byteOffset, length }: Buffer): boolean {
+    const offset = byteOffset - this.#entry.byteOffset;
+    return buffer === this.#entry.buffer && offset >= 0 && offset + length <= this.#entry.length;
+  }
+
+  #referenceTo(bytes: Buffer): Reference {
+    const offset = bytes.byteOffset - this.#entry.byteOffset;
+    return { position: this.#position, offset, length: bytes.length, checksum: checksum(bytes) };
   }
 
   #count(reference: Reference, change: 1 | -1): void {

@@ -1,5 +1,6 @@
 /** The scenes of workflow runs. They take the part of the worker. */
 import { must } from "../../../src/base/assert.ts";
+import { limits } from "../../../src/base/limits.ts";
 import { fullPressure, pressureFlags, pressureOperation } from "../../../src/machines/pressure.ts";
 import { checkedRuns, emitOperation } from "../../../src/machines/workflows/output-operation.ts";
 import { disconnected } from "../../../src/partition/own-operations.ts";
@@ -93,6 +94,21 @@ export const runScenes: Readonly<Record<string, Scene>> = {
       log.call("workflow.carry", { session, epoch, index, data: Buffer.from(part) });
     log.call("workflow.turn", { ...held, next: "restart" });
     take(log, "r", takenKind(workflow, 1, true));
+  },
+  "finished runs on disk"(log) {
+    log.needLevel(4);
+    const { histories } = log.stack.workflows;
+    const records = [event("step", "a", { value: String(large) }), event("step", "b")];
+    const output = JSON.stringify([0, ["value", "step 1 a", 1, "word"]]);
+    const parent = begin(log, "{p}", { input: json });
+    for (const held of [begin(log, "{p}child", { parent: parent.session }), parent]) {
+      log.call("workflow.turn", { ...held, records, output, next: "done", data: json });
+      log.apply(must(histories.offloadOperation(limits.raftEntryMaxBytes)));
+    }
+    log.call("workflow.signal", { ...named("{p}"), name: "go", start: "1" });
+    log.apply(must(histories.trimOperation(histories.bytes, Infinity)));
+    log.pass(limits.finishedEventsKeepMs);
+    log.apply(must(histories.trimOperation(histories.bytes, Infinity)));
   },
   "runs near a limit"(log) {
     log.needLevel(4);

@@ -114,7 +114,11 @@ export class SceneLog {
 
   operation<V extends Verb>(verb: V, request: RequestOf<V>): Operation {
     for (const field of Object.keys(request)) this.covered.add(`${verb} ${field}`);
-    return operationOf({ verb, request } as AnyRequest, { owner: this.owner, tag: "t" });
+    return operationOf({ verb, request } as AnyRequest, {
+      owner: this.owner,
+      tag: "t",
+      cluster: this,
+    });
   }
 
   /** Throws TrubaError if the request is refused. */

@@ -188,8 +188,9 @@ export class WorkflowWorker extends SessionPool<FailingRun> {
   }
 
   #define(): Promise<TrubaError | undefined> {
-    const { keeper, definition, settings } = this.#host;
-    const request = { workflow: definition.name, ...settings, alter: true };
+    const { keeper, definition } = this.#host;
+    // The node supplies the defaults, since only it knows whether histories are on disk.
+    const request = { workflow: definition.name, ...definition.settings, alter: true };
     return defineWhereAvailable(keeper.caller, request).catch((error: unknown) => {
       if (isDiskFull(error) || (isTriedAgain(error) && error.code === "UNKNOWNOUTCOME"))
         return error;

@@ -11,6 +11,7 @@
 import { assert, must } from "../../base/assert.ts";
 import type { State } from "../../state/state.ts";
 import {
+  type Reference,
   type ReferringTable,
   type Value,
   atEndIf,
@@ -33,8 +34,12 @@ const noSummary: Buffer = Buffer.alloc(0);
 export const sessionReferences: ReferringTable = {
   id: 44,
   eachReference: atEndIf(() => true),
-  itemOf: ({ key }) => `session or run ${sessionIdText(key.readDoubleLE(), "…")}`,
+  itemOf: ({ key }) => itemOfSession(key.readDoubleLE()),
 };
+
+export function itemOfSession(number: number): string {
+  return `session or run ${sessionIdText(number, "…")}`;
+}
 
 export class SessionRecords {
   /** Absent for pending signals. */
@@ -85,10 +90,13 @@ export class SessionRecords {
   }
 
   get(session: number, place: number): Value {
+    return this.reference(session, place) ?? this.summary(session, place);
+  }
+
+  /** `undefined` for a record that is in its row. */
+  reference(session: number, place: number): Reference | undefined {
     const body = this.#references.get(session, place);
-    return body === undefined
-      ? must(this.#inline.get(session, place) ?? this.errors?.get(session, place), missing)
-      : referenceBefore(body, body.length);
+    return body && referenceBefore(body, body.length);
   }
 
   /** Copies the records from 0 to `count` - 1 into an answer. */
@@ -101,12 +109,14 @@ export class SessionRecords {
 
   /** The same records for apply, without copies: of a referenced one, only its summary. */
   summaries(session: number, count: number): Buffer[] {
-    return Array.from(
-      { length: count },
-      (_, place) =>
-        this.#inline.get(session, place) ??
-        this.errors?.get(session, place) ??
-        must(this.#references.get(session, place), missing).subarray(0, -referenceBytes),
+    return Array.from({ length: count }, (_, place) => this.summary(session, place));
+  }
+
+  summary(session: number, place: number): Buffer {
+    return (
+      this.#inline.get(session, place) ??
+      this.errors?.get(session, place) ??
+      must(this.#references.get(session, place), missing).subarray(0, -referenceBytes)
     );
   }
 

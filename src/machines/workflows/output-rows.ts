@@ -7,13 +7,29 @@
  *     the head         f64 slot, f64 dropped, f64 last, f64 last row, f64 bytes, f64 commits,
  *                      f64 received, the open attempts
  *     an attempt       u32 its number, f64 its first event, u8 bytes of the call's key, key
+ *
+ * From feature level 4 on, the rows of a finished run move to disk in blocks. Only a run that takes
+ * over these events has further rows after them.
+ *
+ *     row of a block   u8 255, u32 its events, u32 bytes of the rows that it replaces, reference
+ *     a block          for each of those rows: u32 bytes, its body
  */
 import { assert, must } from "../../base/assert.ts";
 import { viewOf } from "../../base/bytes.ts";
+import { limits } from "../../base/limits.ts";
 import { type OutputEvent, outputTypes } from "../../protocol/verbs/workflow-verbs.ts";
 import type { State } from "../../state/state.ts";
 import type { Table } from "../../state/table.ts";
+import {
+  type Reference,
+  type ReferringTable,
+  atEndIf,
+  referenceBefore,
+  referenceBytes,
+  writeReference,
+} from "../../values/reference.ts";
 import { type SlotByNumber, type TableSlots, slotsByKey } from "../row-slots.ts";
+import { itemOfSession } from "../sessions/session-records.ts";
 
 const keyBytes = 16;
 const openAt = 56;
@@ -21,6 +37,26 @@ const firstAt = 4;
 const callAt = 13;
 /** A row is copied for each value that it gains, so it stays small. */
 const sharedRowMaxBytes = 256;
+/** A head never begins with this byte, because its slot is a small whole number. */
+const blockType = 255;
+const blockReferenceAt = 9;
+
+export const outputReferences: ReferringTable = {
+  id: 41,
+  eachReference: atEndIf((buffer, bodyStart) => buffer[bodyStart] === blockType),
+  itemOf: ({ key }) => itemOfSession(key.readDoubleLE()),
+};
+
+/** Consecutive events, from the number `first` on. */
+export type EventSpan = Readonly<Record<"first" | "count", number>>;
+
+export interface EventBlock extends EventSpan {
+  readonly reference: Reference;
+}
+
+export interface EncodedBlock extends EventSpan {
+  readonly bytes: Buffer;
+}
 
 export interface OutputAttempt {
   readonly call: string;
@@ -81,9 +117,9 @@ export class OutputRows {
       for (
         let at = table.bodyStart(row) + openAt;
         at < table.bodyEnd(row);
-        at = this.#endOfAttempt(row, at)
+        at = endOfAttempt(table.slab.buffer(row), at)
       )
-        open.push(this.#readAttempt(row, at));
+        open.push(readAttempt(table.slab.buffer(row), at));
     return {
       key,
       slot: table.f64(row, 0),
@@ -110,27 +146,77 @@ export class OutputRows {
     table.put(row);
   }
 
-  /** The event with this number, and the rest of its row. That row begins at or before `latest`. */
-  get(key: number, number: number, latest = number): StoredEvents {
+  /** The events of the row that begins with this number. It must not be a block. */
+  get(key: number, first: number): StoredEvents {
+    return this.#eventsAt(this.#find(key, first), 0);
+  }
+
+  /**
+   * The event with this number and the rest of its row, or else its whole block. That row or block
+   * begins at or before `latest`.
+   */
+  from(key: number, number: number, latest: number): StoredEvents | EventBlock {
     const table = this.#table;
     let first = latest;
     let row: number;
     while ((row = table.find(this.#keyOf(key, first), 0, keyBytes)) === 0)
       assert(--first > 0, "a row of a run's events is missing");
-    const buffer = table.slab.buffer(row);
-    const body = table.bodyStart(row);
-    const data: string[] = [];
-    for (let at = this.#endOfAttempt(row, body + 1), end = table.bodyEnd(row); at < end; first++) {
-      const start = at + 4;
-      at = start + buffer.readUInt32LE(at);
-      if (first >= number) data.push(buffer.toString("utf8", start, at));
+    if (!this.#isBlock(row)) return this.#eventsAt(row, number - first);
+    const reference = referenceBefore(table.slab.buffer(row), table.bodyEnd(row));
+    return { first, count: this.#countOf(row), reference };
+  }
+
+  /** Encodes the rows that are not on disk yet. A block is about a page of events. */
+  *blocks({ key, dropped, last }: Head, blockBytes: number): Generator<EncodedBlock> {
+    const table = this.#table;
+    let next = dropped + 1;
+    for (let row; next <= last && this.#isBlock((row = this.#find(key, next)));)
+      next += this.#countOf(row);
+    while (next <= last) {
+      const first = next;
+      const rows: number[] = [];
+      let size = 0;
+      while (next <= last && size < blockBytes && next - first < limits.listMaxCount) {
+        const row = this.#find(key, next);
+        rows.push(row);
+        size += 4 + this.#bytesOf(row);
+        next += this.#countOf(row);
+      }
+      // An id that starts again and again must not collect a long chain of tiny blocks.
+      if (first > dropped + 1 && next > last && size < sharedRowMaxBytes) return;
+      const bytes = Buffer.allocUnsafe(size);
+      let at = 0;
+      for (const row of rows) {
+        at = bytes.writeUInt32LE(this.#bytesOf(row), at);
+        at += table.slab.buffer(row).copy(bytes, at, table.bodyStart(row), table.bodyEnd(row));
+      }
+      yield { first, count: next - first, bytes };
     }
-    assert(data.length > 0, "an event of a run is missing");
-    return {
-      type: must(outputTypes[buffer.readUInt8(body)]),
-      of: this.#readAttempt(row, body + 1),
-      data,
-    };
+  }
+
+  /** Does nothing if the block's rows are dropped or replaced already. */
+  maybeReplaceByBlock(key: number, { first, count, reference }: EventBlock): boolean {
+    const table = this.#table;
+    const found = table.find(this.#keyOf(key, first), 0, keyBytes);
+    if (found === 0 || this.#isBlock(found)) return false;
+    let bytes = 0;
+    for (let next = first; next < first + count;) {
+      const row = this.#find(key, next);
+      bytes += this.#bytesOf(row);
+      next += this.#countOf(row);
+      table.removeAt(row);
+    }
+    const size = blockReferenceAt + referenceBytes;
+    const row = table.prepare(this.#keyOf(key, first), 0, keyBytes, size);
+    const [buffer, body] = [table.slab.buffer(row), table.bodyStart(row)];
+    buffer[body] = blockType;
+    buffer.writeUInt32LE(count, body + 1);
+    buffer.writeUInt32LE(bytes, body + 5);
+    writeReference(buffer, body + blockReferenceAt, reference);
+    table.put(row);
+    const head = this.head(key, true);
+    if (head.lastRow < first + count) this.putHead({ ...head, lastRow: first });
+    return true;
   }
 
   /** Adds the next event. The caller stores the head. */
@@ -142,15 +228,16 @@ export class OutputRows {
     head.bytes += this.put(head.key, head.last, event);
   }
 
-  /** Drops the oldest row. The caller stores the head. */
-  dropOldest(head: Head): void {
-    const table = this.#table;
-    const row = this.#find(head.key, head.dropped + 1);
-    const [body, end] = [table.bodyStart(row), table.bodyEnd(row)];
-    for (let at = this.#endOfAttempt(row, body + 1); at < end; head.dropped++)
-      at += 4 + table.slab.buffer(row).readUInt32LE(at);
-    head.bytes -= end - body;
-    table.removeAt(row);
+  /** Drops the oldest rows. A block stays until all of it is due. The caller stores the head. */
+  dropBeyond(head: Head, maxBytes: number): void {
+    while (head.bytes > maxBytes) {
+      const row = this.#find(head.key, head.dropped + 1);
+      const leftBytes = head.bytes - this.#bytesOf(row);
+      if (leftBytes < maxBytes && this.#isBlock(row)) return;
+      head.dropped += this.#countOf(row);
+      head.bytes = leftBytes;
+      this.#table.removeAt(row);
+    }
   }
 
   /** Stores an event in its own row, and returns the size of that. */
@@ -174,6 +261,7 @@ export class OutputRows {
     const table = this.#table;
     const { slab } = table;
     const before = this.#find(head.key, head.lastRow);
+    if (this.#isBlock(before)) return false;
     const [body, end] = [table.bodyStart(before), table.bodyEnd(before)];
     const added = 4 + Buffer.byteLength(data);
     const bytes = end - body + added;
@@ -191,13 +279,38 @@ export class OutputRows {
     buffer.writeUInt32LE(buffer.write(data, at + 4), at);
   }
 
-  #readAttempt(row: number, at: number): OutputAttempt {
-    const { slab } = this.#table;
-    return {
-      call: slab.buffer(row).toString("utf8", at + callAt, this.#endOfAttempt(row, at)),
-      attempt: slab.view(row).getUint32(at, true),
-      first: slab.view(row).getFloat64(at + firstAt, true),
-    };
+  #isBlock(row: number): boolean {
+    return this.#table.slab.buffer(row)[this.#table.bodyStart(row)] === blockType;
+  }
+
+  /** The size of the row's events, as the head counts it. */
+  #bytesOf(row: number): number {
+    const body = this.#table.bodyStart(row);
+    return this.#isBlock(row)
+      ? this.#table.slab.buffer(row).readUInt32LE(body + 5)
+      : this.#table.bodyEnd(row) - body;
+  }
+
+  #countOf(row: number): number {
+    const table = this.#table;
+    const [buffer, body, end] = [table.slab.buffer(row), table.bodyStart(row), table.bodyEnd(row)];
+    if (this.#isBlock(row)) return buffer.readUInt32LE(body + 1);
+    let count = 0;
+    for (let at = endOfAttempt(buffer, body + 1); at < end; count++)
+      at += 4 + buffer.readUInt32LE(at);
+    return count;
+  }
+
+  #eventsAt(row: number, skipped: number): StoredEvents {
+    const table = this.#table;
+    const events = readEvents(
+      table.slab.buffer(row),
+      table.bodyStart(row),
+      table.bodyEnd(row),
+      skipped,
+    );
+    assert(events.data.length > 0, "an event of a run is missing");
+    return events;
   }
 
   #writeAttempt(row: number, at: number, { call, attempt, first }: OutputAttempt): number {
@@ -205,11 +318,7 @@ export class OutputRows {
     view.setUint32(at, attempt, true);
     view.setFloat64(at + firstAt, first, true);
     view.setUint8(at + callAt - 1, this.#table.slab.buffer(row).write(call, at + callAt));
-    return this.#endOfAttempt(row, at);
-  }
-
-  #endOfAttempt(row: number, at: number): number {
-    return at + callAt + this.#table.slab.view(row).getUint8(at + callAt - 1);
+    return endOfAttempt(this.#table.slab.buffer(row), at);
   }
 
   #find(key: number, number: number): number {
@@ -224,4 +333,38 @@ export class OutputRows {
     this.#keyView.setFloat64(8, number, true);
     return this.#key;
   }
+}
+
+export function* rowsOfBlock(block: Buffer): Generator<StoredEvents> {
+  for (let at = 0; at < block.length;) {
+    const body = at + 4;
+    at = body + block.readUInt32LE(at);
+    yield readEvents(block, body, at, 0);
+  }
+}
+
+function readEvents(buffer: Buffer, body: number, end: number, skipped: number): StoredEvents {
+  const data: string[] = [];
+  for (let at = endOfAttempt(buffer, body + 1), index = 0; at < end; index++) {
+    const start = at + 4;
+    at = start + buffer.readUInt32LE(at);
+    if (index >= skipped) data.push(buffer.toString("utf8", start, at));
+  }
+  return {
+    type: must(outputTypes[buffer.readUInt8(body)]),
+    of: readAttempt(buffer, body + 1),
+    data,
+  };
+}
+
+function readAttempt(buffer: Buffer, at: number): OutputAttempt {
+  return {
+    call: buffer.toString("utf8", at + callAt, endOfAttempt(buffer, at)),
+    attempt: buffer.readUInt32LE(at),
+    first: buffer.readDoubleLE(at + firstAt),
+  };
+}
+
+function endOfAttempt(buffer: Buffer, at: number): number {
+  return at + callAt + (buffer[at + callAt - 1] as number);
 }

@@ -17,7 +17,10 @@ export function eventsOf(
   isForGraph = hasFeature(tables, "exactRetry"),
 ): readonly HistoryEvent[] | undefined {
   const { recordsCount } = isFinished(run) ? run : sessionOf(tables, run);
-  const records = tables.sessions.records.summaries(run.number, recordsCount);
+  const records =
+    tables.offloaded.recordsCount(run.number) > 0
+      ? (tables.offloadedSummaries?.(run) ?? [])
+      : tables.sessions.records.summaries(run.number, recordsCount);
   return recordedEvents(records, isForGraph);
 }
 

@@ -8,10 +8,11 @@ import type { Moment } from "../machine.ts";
 import type { Outcome } from "../outcome.ts";
 import type { SessionLifecycle } from "../sessions/session-lifecycle.ts";
 import { RunQuestions } from "./questions/run-questions.ts";
+import { KeptHistories } from "./finished/kept-histories.ts";
 import type { RunName } from "./run-errors.ts";
 import type { RunRewinds } from "./retry/run-rewinds.ts";
 import { type RunRow, extended } from "./run-row.ts";
-import { type RunTables, findRun, hasFeature, isFull, nameOf, sessionOf } from "./run-tables.ts";
+import { type RunTables, findRun, hasFeature, nameOf, sessionOf } from "./run-tables.ts";
 import type { RunWakes } from "./run-wakes.ts";
 
 /** Expiries are whole seconds, so that one operation removes many runs. */
@@ -21,6 +22,7 @@ export class RunEnds {
   /** Called when a run fails, finishes or is removed. Runs during apply, so it must defer work. */
   onEnd: ((name: RunName, number: number) => void) | undefined;
   readonly questions: RunQuestions;
+  readonly histories: KeptHistories;
   readonly #tables: RunTables;
   readonly #sessionLife: SessionLifecycle;
   readonly #wakes: RunWakes;
@@ -32,6 +34,7 @@ export class RunEnds {
     wakes: RunWakes,
     rewinds: RunRewinds,
   ) {
+    this.histories = new KeptHistories(tables);
     this.#rewinds = rewinds;
     this.#tables = tables;
     this.#sessionLife = sessionLife;
@@ -58,7 +61,7 @@ export class RunEnds {
     runs.put(ended.extension.isAwaited ? extended(ended, { isAwaited: false }) : ended);
     if (state !== "failed") this.#tables.failed.releaseChildren(ended);
     this.#releaseOthers(ended, moment);
-    if (isFinished(ended)) this.#dropOldHistories(ended);
+    if (isFinished(ended)) this.histories.add(ended, outcome?.length ?? 0);
     return ended;
   }
 
@@ -82,9 +85,9 @@ export class RunEnds {
 
   /** Removes a run, and returns the number of rows changed. */
   remove(run: RunRow, moment: Moment): number {
-    const { sessions, runs, notes, index, output } = this.#tables;
+    const { runs, notes, index, output } = this.#tables;
     const session = isFinished(run) ? undefined : sessionOf(this.#tables, run);
-    if (session === undefined) sessions.records.drop(run.number, 0, run.recordsCount);
+    if (session === undefined) this.histories.remove(run);
     else {
       this.questions.endRun(run, "removed", moment);
       this.#sessionLife.remove(session);
@@ -173,30 +176,5 @@ export class RunEnds {
   #expiryOf({ kind }: RunRow, { timestamp }: Moment): number {
     const keptUntilMs = timestamp + this.#tables.workflows.settings(kind).keepMs;
     return Math.ceil(keptUntilMs / expiryRoundMs) * expiryRoundMs;
-  }
-
-  /**
-   * Drops the oldest histories and events beyond `keepBytes`. Each call may drop more than the
-   * finished run added, so that a lowered limit is eventually reached too. A full partition keeps
-   * no histories, or the end of a run would free nothing.
-   */
-  #dropOldHistories(finished: RunRow): void {
-    const { sessions, workflows, runs, index, output } = this.#tables;
-    const { keepBytes } = workflows.settings(finished.kind);
-    const maxBytes = isFull(this.#tables) ? 0 : keepBytes;
-    const kept = index.of(finished.kind);
-    let rows = finished.recordsCount + limits.sweepMaxRows;
-    let bytes = finished.extension.outputKey === 0 ? 0 : finished.bytes;
-    while ((rows > 0 || bytes > 0) && kept.historiesBytes > maxBytes) {
-      const oldest = must(runs.get(kept.histories.first(1)));
-      const mayHaveReaders =
-        oldest.extension.outputKey !== 0 &&
-        oldest.endedAtMs + limits.fullEventsKeepMs > finished.endedAtMs;
-      if (mayHaveReaders && kept.historiesBytes <= keepBytes) break;
-      sessions.records.drop(oldest.number, 0, oldest.recordsCount);
-      runs.put({ ...oldest, recordsCount: 0, bytes: 0 });
-      rows -= oldest.recordsCount + output.drop(oldest);
-      bytes -= oldest.bytes;
-    }
   }
 }

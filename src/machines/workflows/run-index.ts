@@ -21,6 +21,10 @@ export class RunIndex {
   readonly deadlines: SortedRows;
   /** Failed runs whose error was handled, by parent and number. */
   readonly handled: SortedRows;
+  /** The totals of all workflows. */
+  historiesCount = 0;
+  historiesBytes = 0;
+  readonly kindsWithHistories = new Set<number>();
   readonly #kinds: Map<number, RunsOfKind>;
   readonly #heap: HeapMeter;
 
@@ -51,7 +55,7 @@ export class RunIndex {
     runs.byState[state].add(number);
     if (expiresAtMs > 0) this.expiries.add(expiresAtMs, number);
     if (bytes > 0) runs.histories.add(endedAtMs, number);
-    runs.historiesBytes += bytes;
+    if (bytes > 0) this.#countHistory(run, 1);
   }
 
   leave(run: IndexedRun): void {
@@ -62,7 +66,16 @@ export class RunIndex {
     runs.byState[state].delete(number);
     if (expiresAtMs > 0) this.expiries.delete(expiresAtMs, number);
     if (bytes > 0) runs.histories.delete(endedAtMs, number);
-    runs.historiesBytes -= bytes;
+    if (bytes > 0) this.#countHistory(run, -1);
+  }
+
+  #countHistory({ kind, bytes }: IndexedRun, change: 1 | -1): void {
+    const runs = this.of(kind);
+    runs.historiesBytes += change * bytes;
+    this.historiesBytes += change * bytes;
+    this.historiesCount += change;
+    if (runs.historiesBytes > 0) this.kindsWithHistories.add(kind);
+    else this.kindsWithHistories.delete(kind);
   }
 
   /** The workflow must have no runs. */

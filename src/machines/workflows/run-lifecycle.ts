@@ -36,6 +36,7 @@ import { type RunTables, findRun, hasFeature, isFull, nameOf, sessionOf } from "
 import { RunTurns, type StartNext } from "./run-turns.ts";
 import { RunWakes } from "./run-wakes.ts";
 import type { Start, StartingSignal } from "./workflow-bodies.ts";
+import { defaultsAt } from "./workflow-rows.ts";
 
 type Result = RunOutcome | ErrorOutcome;
 
@@ -63,7 +64,8 @@ export class RunLifecycle {
     const { workflow, id = sessionIdText(moment.number, start.tag) } = start;
     if (start.creates) {
       const version = start.version || workflowDefaults.version;
-      const defined = workflows.define(workflow, { ...workflowDefaults, version });
+      const defaults = defaultsAt(this.#tables.sessions.context.level());
+      const defined = workflows.define(workflow, { ...defaults, version });
       if (defined.kind === "error") return defined;
     }
     const kind = workflows.kindOf(workflow);

@@ -80,6 +80,11 @@ export class RunNotes {
     return (this.#rows.get(number, 0) ?? this.#errors.get(number, firstNotePlace))?.toString();
   }
 
+  /** The result of a done run, unless it is on disk. It is valid until the row changes. */
+  result({ number, state }: RunRow): Buffer | undefined {
+    return state === "done" ? this.#rows.get(number, 0) : undefined;
+  }
+
   setOutcome({ number }: RunRow, json: string | undefined): void {
     this.#errors.maybeRemove(number, firstNotePlace);
     if (json === undefined) this.#rows.maybeRemove(number, 0);

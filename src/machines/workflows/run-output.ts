@@ -12,15 +12,26 @@ import type { RequestOf, ResponseOf } from "../../protocol/verbs/requests.ts";
 import { callOfKey, labelOfCall } from "../../protocol/workflow-history.ts";
 import type { OutputEvent } from "../../protocol/verbs/workflow-verbs.ts";
 import type { State } from "../../state/state.ts";
+import type { AnswerValues } from "../../values/answer-values.ts";
+import type { MachineContext } from "../notices.ts";
 import type { TableSlots } from "../row-slots.ts";
 import { OutputBases } from "./output-bases.ts";
 import type { SentEvent, SentOutput } from "./output-operation.ts";
-import { type Head, OutputRows } from "./output-rows.ts";
+import {
+  type EncodedBlock,
+  type EventBlock,
+  type Head,
+  OutputRows,
+  type StoredEvents,
+  outputReferences,
+  rowsOfBlock,
+} from "./output-rows.ts";
 import { type OutputOwner, type RunRow, extended, slotOfRun } from "./run-row.ts";
 import type { WorkflowRows } from "./workflow-rows.ts";
 
-const eventsTableId = 41;
 const commitsTableId = 42;
+
+type Page = ResponseOf<"workflow.events">;
 
 export class RunOutput {
   /** Called when a run has new events. Runs during apply, so it must defer work. */
@@ -32,10 +43,12 @@ export class RunOutput {
   readonly #bases: OutputBases;
   readonly #workflows: WorkflowRows;
   readonly #level: () => number;
+  readonly #answers: AnswerValues;
 
-  constructor(state: State, workflows: WorkflowRows, level: () => number) {
+  constructor(state: State, workflows: WorkflowRows, { level, answers }: MachineContext) {
     this.#level = level;
-    this.#events = new OutputRows(state, eventsTableId);
+    this.#answers = answers;
+    this.#events = new OutputRows(state, outputReferences.id);
     this.#commits = new OutputRows(state, commitsTableId);
     this.#bases = new OutputBases(state);
     this.#workflows = workflows;
@@ -116,10 +129,18 @@ export class RunOutput {
     return count;
   }
 
+  blocksToOffload(run: RunRow, blockBytes: number): Iterable<EncodedBlock> {
+    return this.#events.blocks(this.#events.head(run.extension.outputKey), blockBytes);
+  }
+
+  maybeOffload(run: RunRow, block: EventBlock): boolean {
+    return this.#events.maybeReplaceByBlock(run.extension.outputKey, block);
+  }
+
   read(
     run: OutputOwner,
-    { after = 0, count = limits.listMaxCount }: RequestOf<"workflow.events">,
-  ): ResponseOf<"workflow.events"> {
+    { id, after = 0, count = limits.listMaxCount }: RequestOf<"workflow.events">,
+  ): Page {
     const { extension, state } = run;
     const { dropped = 0, last: newest = 0, lastRow = 0 } = this.countsOf(run) ?? {};
     const base = this.#bases.of(extension.outputKey);
@@ -129,29 +150,42 @@ export class RunOutput {
     let last = isForeign ? dropped : Math.max(start, dropped);
     const missed = isForeign ? Math.max(1, dropped - base) : last - start;
     const events: OutputEvent[] = [];
-    for (let length = 0; last < newest;) {
-      if (events.length === count || length >= limits.runEventsPageLength)
-        return { events, last, missed, more: true };
-      const {
-        type,
-        of,
-        data: texts,
-      } = this.#events.get(extension.outputKey, last + 1, Math.min(last + 1, lastRow));
-      const { attempt, first } = of;
-      const step = stepOf(of.call);
-      for (const data of texts) {
-        const number = ++last;
-        length += data.length;
-        events.push(
-          type === "value"
-            ? { number, type, step, attempt, first, data }
-            : { number, type, step, attempt, first },
-        );
-        if (events.length === count) break;
+    const end = Math.min(newest, last + count);
+    for (let length = 0; last < end && length < limits.runEventsPageLength;) {
+      const found = this.#events.from(extension.outputKey, last + 1, Math.min(last + 1, lastRow));
+      if ("reference" in found) {
+        const until = Math.min(end, found.first + found.count - 1);
+        const page = { events, last: until, missed, ...endOfPage(until < newest, state) };
+        return this.#filledFrom(found, page, { id, after: last });
+      }
+      for (const event of eventsOfRow(found, last + 1).slice(0, end - last)) {
+        events.push(event);
+        length += event.data?.length ?? 0;
+        last++;
       }
     }
-    const hasEnded = state === "done" || state === "failed" || state === "cancelled";
-    return hasEnded ? { events, last, missed, ended: state } : { events, last, missed };
+    return { events, last, missed, ...endOfPage(last < newest, state) };
+  }
+
+  /** Damaged events count as missed, so that a reader gets to those that follow. */
+  #filledFrom(
+    { first, reference }: EventBlock,
+    page: { readonly events: OutputEvent[]; readonly last: number; missed: number },
+    { id, after }: { readonly id: string; readonly after: number },
+  ): Page {
+    const bytes = this.#answers.copy(reference, "run", id);
+    const fill = (): void => {
+      const all: OutputEvent[] = [];
+      for (const row of rowsOfBlock(bytes)) all.push(...eventsOfRow(row, first + all.length));
+      page.events.push(...all.filter(({ number }) => number > after && number <= page.last));
+    };
+    if (!this.#answers.mustWait) fill();
+    else
+      this.#answers.afterReads((damageOf) => {
+        if (damageOf([bytes]) === undefined) fill();
+        else page.missed += page.last - after;
+      });
+    return page;
   }
 
   /** No run has more calls than records, so only a faulty worker reaches those two limits. */
@@ -184,11 +218,26 @@ export class RunOutput {
     const { last } = head;
     const maxBytes = keptBytes ?? this.#workflows.eventsBytes(run.kind);
     change(head);
-    while (head.bytes > maxBytes) this.#events.dropOldest(head);
+    this.#events.dropBeyond(head, maxBytes);
     this.#events.putHead(head);
     this.addedCount += head.last - last;
     if (head.last > last) this.onAdded?.(run.number);
   }
+}
+
+function endOfPage(hasMore: boolean, state: RunRow["state"]): Pick<Page, "more" | "ended"> {
+  if (hasMore) return { more: true };
+  return state === "done" || state === "failed" || state === "cancelled" ? { ended: state } : {};
+}
+
+function eventsOfRow({ type, of, data: texts }: StoredEvents, from: number): OutputEvent[] {
+  const { attempt, first } = of;
+  const step = stepOf(of.call);
+  return texts.map((data, at) =>
+    type === "value"
+      ? { number: from + at, type, step, attempt, first, data }
+      : { number: from + at, type, step, attempt, first },
+  );
 }
 
 function stepOf(call: string): string {

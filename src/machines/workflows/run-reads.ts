@@ -5,6 +5,7 @@ import { present, without } from "../../base/present.ts";
 import type { AnyRequest, RequestOf, ResponseOf, VerbOf } from "../../protocol/verbs/requests.ts";
 import { tagOfRun } from "../../protocol/workflow-names.ts";
 import type { RecordedError } from "../../protocol/workflow-history.ts";
+import type { DryRun } from "../../protocol/retry-preview.ts";
 import type { RunInfo, RunState } from "../../protocol/results/workflow-results.ts";
 import {
   type WorkflowInfo,
@@ -17,6 +18,11 @@ import { errorOf } from "../outcome.ts";
 import { pageOf } from "../sessions/history-parts.ts";
 import { callsAwaitedByCancel } from "./cancel-waits.ts";
 import { type AnswerQuery, answerOf, openQuestions } from "./questions/question-reads.ts";
+import {
+  requestRecords,
+  requestResult,
+  withOffloadedHistories,
+} from "./finished/offloaded-reads.ts";
 import { RunCallStates } from "./retry/call-states.ts";
 import { dryRun } from "./retry/dry-run.ts";
 import { overdueWarnings } from "./overdue-warning.ts";
@@ -84,7 +90,9 @@ export class RunReads {
         return this.events(asked.request);
       case "workflow.history": {
         const run = this.#run(asked.request);
-        return { state: run.state, version: run.version, records: this.#records(run) };
+        const records = requestRecords(this.#tables, run);
+        const { state, version } = run;
+        return this.#answers.whenRead({ state, version }, () => ({ records: records() }));
       }
       case "workflow.records":
         return { records: pageOf(this.#tables.sessions, asked.request) };
@@ -97,6 +105,13 @@ export class RunReads {
       default:
         return asked satisfies never;
     }
+  }
+
+  /** Unlike {@link read}, it waits for the histories of finished children that are on disk. */
+  dryRun(request: RequestOf<"workflow.dryrun">, nowMs: number): DryRun | Promise<DryRun> {
+    return withOffloadedHistories(this.#tables, (tables) =>
+      dryRun(tables, this.#run(request), request, nowMs),
+    );
   }
 
   /** A wait passes the same `awaited` each time, since a cancelled run may be replaced at once. */
@@ -115,10 +130,11 @@ export class RunReads {
       );
       return { state: "cancelled", ...present({ error, hasNextRun }) };
     }
-    return {
-      state: run.state,
-      ...present({ output: this.#output(run), error: this.#error(run), hasNextRun }),
-    };
+    const output = requestResult(this.#tables, run);
+    const error = this.#error(run);
+    return this.#answers.whenRead({ state: run.state }, () =>
+      present({ output: output(), error, hasNextRun }),
+    );
   }
 
   answer(query: AnswerQuery): ResponseOf<"workflow.answer"> {
@@ -158,7 +174,7 @@ export class RunReads {
 
   #get(run: RunRow, nowMs: number): ResponseOf<"workflow.get"> {
     const view = this.histories.requestView(run);
-    const output = this.#output(run);
+    const output = requestResult(this.#tables, run);
     const error = this.#error(run);
     const unused = this.#tables.notes.signals(run).filter(({ type }) => type === "signal");
     const failedCalls = this.#failedCalls(run);
@@ -176,7 +192,7 @@ export class RunReads {
     return this.#answers.whenRead(this.#info(run), () => {
       const { input, steps, lostUndos } = view().ofRun();
       return {
-        ...present({ input, output, error, steps }),
+        ...present({ input, output: output(), error, steps }),
         ...(failedCalls.length > 0 && { failedCalls }),
         ...present({ lostUndos }),
         ...rest,
@@ -237,15 +253,6 @@ export class RunReads {
         waitsFor: session && obstacleOf(run),
       }),
     };
-  }
-
-  #records(run: RunRow): Buffer[] {
-    const { recordsCount } = isFinished(run) ? run : sessionOf(this.#tables, run);
-    return this.#tables.sessions.records.read(run.number, recordsCount, "run", run.id);
-  }
-
-  #output(run: RunRow): string | undefined {
-    return run.state === "done" ? this.#tables.notes.outcome(run) : undefined;
   }
 
   #error(run: RunRow): RecordedError | undefined {

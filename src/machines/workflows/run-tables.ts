@@ -6,6 +6,8 @@ import type { SessionRow } from "../sessions/session-row.ts";
 import type { CarriedParts } from "./carried-parts.ts";
 import type { QuestionRows } from "./questions/question-rows.ts";
 import type { FailedRuns } from "./failed-runs.ts";
+import type { OffloadQueue } from "./finished/offload-queue.ts";
+import type { OffloadedRows } from "./finished/offloaded-rows.ts";
 import type { RunName } from "./run-errors.ts";
 import type { RunEvents } from "./run-events.ts";
 import type { RunGroups } from "./run-groups.ts";
@@ -27,6 +29,10 @@ export interface RunTables {
   readonly failed: FailedRuns;
   readonly carried: CarriedParts;
   readonly events: RunEvents;
+  readonly offloaded: OffloadedRows;
+  readonly offloadQueue: OffloadQueue;
+  /** Only a query can have these: see `withOffloadedHistories`. */
+  readonly offloadedSummaries?: (run: RunRow) => Buffer[];
 }
 
 export function findRun({ workflows, runs }: RunTables, name: RunName): RunRow | undefined {

@@ -10,7 +10,6 @@ import { canonicalText } from "../../patch/canonical.ts";
 import { slotOf } from "../../slots/slots.ts";
 import type { AnyRequest, RequestOf, ResponseOf, VerbOf } from "../../protocol/verbs/requests.ts";
 import { kindOfWorkflow, tagOfRun } from "../../protocol/workflow-names.ts";
-import { workflowDefaults } from "../../protocol/verbs/workflow-verbs.ts";
 import { type Operation, type OperationWriter, operationCodes } from "../operation.ts";
 import type { Outcome } from "../outcome.ts";
 import { pushOperation } from "../queues/push-operation.ts";
@@ -32,6 +31,7 @@ import {
   writeStart,
   writeStartingSignal,
 } from "./workflow-bodies.ts";
+import { defaultKeepBytes, defaultsAt } from "./workflow-rows.ts";
 
 type WorkflowVerb = VerbOf<"workflow">;
 
@@ -43,7 +43,7 @@ const namedCodes = {
 /** `tag` is used for a run without an id. Throws TrubaError for an invalid request or a read. */
 export function workflowOperation(
   asked: Extract<AnyRequest, { verb: WorkflowVerb }>,
-  context: { readonly tag: string },
+  context: { readonly tag: string; readonly cluster?: { readonly level: number } },
 ): Operation {
   switch (asked.verb) {
     case "workflow.turn":
@@ -94,7 +94,7 @@ export function workflowOperation(
     case "workflow.receipt":
       return receiptOperation(asked.request);
     case "workflow.define":
-      return defineOperation(asked.request);
+      return defineOperation(asked.request, context.cluster?.level);
     case "workflow.emit":
       throw new TrubaError("NOTSUPPORTED", "workflow.emit is one operation for each partition");
     case "workflow.get":
@@ -265,17 +265,18 @@ function receiptOperation(request: RequestOf<"workflow.receipt">): Operation {
 }
 
 /** Each partition stores all workflows, so the operation must be sent to every partition. */
-function defineOperation(request: RequestOf<"workflow.define">): Operation {
+function defineOperation(request: RequestOf<"workflow.define">, clusterLevel?: number): Operation {
   const { workflow, alter, ...given } = request;
   const definition = {
     workflow,
     alters: alter === true,
-    settings: { ...workflowDefaults, ...present(given) },
+    settings: { ...defaultsAt(clusterLevel), ...present(given) },
   };
   const encode = (writer: OperationWriter): void => writeDefinition(writer, definition);
   const level = levelOfFeatures(
     given.eventsBytes !== undefined && "runEvents",
     (given.keepFailedMs ?? given.keepFailedCount) !== undefined && "keepFailed",
+    definition.settings.keepBytes === defaultKeepBytes && "keptHistories",
   );
   return { code: operationCodes.workflowDefine, slot: 0, level, encode };
 }

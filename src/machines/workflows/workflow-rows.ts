@@ -11,6 +11,7 @@ import { supports } from "../../base/feature-level.ts";
 import { limits } from "../../base/limits.ts";
 import { kindOfWorkflow, workflowOfKind } from "../../protocol/workflow-names.ts";
 import type { WorkflowSettings } from "../../protocol/results/workflow-results.ts";
+import { workflowDefaults } from "../../protocol/verbs/workflow-verbs.ts";
 import { must } from "../../base/assert.ts";
 import type { State } from "../../state/state.ts";
 import type { Table } from "../../state/table.ts";
@@ -22,6 +23,16 @@ import { laterSettings, laterSettingsOf } from "./workflow-bodies.ts";
 
 const tableId = 36;
 const keyBytes = 4;
+
+/** From feature level 4 on, a `keepBytes` that depends on where the histories are. */
+export const defaultKeepBytes = -1;
+
+/** The settings that a definition stores at this feature level, unless it has its own. */
+export function defaultsAt(level: number | undefined): WorkflowSettings {
+  return supports(level, "keptHistories")
+    ? { ...workflowDefaults, keepBytes: defaultKeepBytes }
+    : workflowDefaults;
+}
 
 export class WorkflowRows {
   readonly #table: Table;
@@ -39,6 +50,12 @@ export class WorkflowRows {
 
   slots(): TableSlots {
     return sharedSettings(this.#table);
+  }
+
+  /** Whether finished runs move to disk. */
+  get offloads(): boolean {
+    const { context } = this.#sessions;
+    return context.values.minBytes < Infinity && supports(context.level(), "keptHistories");
   }
 
   /** The kind numbers of all workflows. */
@@ -62,7 +79,7 @@ export class WorkflowRows {
     return {
       version: this.#table.f64(address, 0),
       keepMs: this.#table.f64(address, 8),
-      keepBytes: this.#table.f64(address, 16),
+      keepBytes: this.#keepBytesAt(address),
       maxBytes: maxBytes - limits.historyReserveBytes,
       silenceMs,
       ...laterSettingsOf((this.#bytesOf(address) - 32) / 8, (at) =>
@@ -119,6 +136,12 @@ export class WorkflowRows {
     for (const [at, value] of values.entries()) buffer.writeDoubleLE(value, body + 8 * at);
     this.#table.put(address);
     return outcome;
+  }
+
+  #keepBytesAt(address: number): number {
+    const stored = this.#table.f64(address, 16);
+    if (stored !== defaultKeepBytes) return stored;
+    return this.offloads ? limits.historiesOnDiskDefaultBytes : limits.historiesKeepDefaultBytes;
   }
 
   #bytesOf(address: number): number {

@@ -19,6 +19,10 @@ import type { SessionRow } from "../sessions/session-row.ts";
 import type { SessionMachine } from "../sessions/sessions.ts";
 import { CarriedParts, readCarriedPart } from "./carried-parts.ts";
 import { FailedRuns } from "./failed-runs.ts";
+import type { KeptHistories } from "./finished/kept-histories.ts";
+import { applyOffload } from "./finished/offload-operation.ts";
+import { OffloadQueue } from "./finished/offload-queue.ts";
+import { OffloadedRows } from "./finished/offloaded-rows.ts";
 import { readOutput } from "./output-operation.ts";
 import { readQuestion, readQuestionName } from "./questions/ask-operation.ts";
 import { QuestionRows } from "./questions/question-rows.ts";
@@ -56,6 +60,7 @@ export class WorkflowMachine implements TimedMachine, RunLayer {
   readonly receipts: Receipts;
   readonly events: RunEvents;
   readonly questions: QuestionRows;
+  readonly histories: KeptHistories;
   readonly #tables: RunTables;
   readonly #life: RunLifecycle;
 
@@ -69,7 +74,7 @@ export class WorkflowMachine implements TimedMachine, RunLayer {
     });
     const workflows = new WorkflowRows(state, sessions);
     const notes = new RunNotes(state, sessions.errors);
-    const output = new RunOutput(state, workflows, () => sessions.context.level());
+    const output = new RunOutput(state, workflows, sessions.context);
     this.events = new RunEvents(state.undo);
     this.questions = new QuestionRows(state);
     this.#tables = {
@@ -84,8 +89,11 @@ export class WorkflowMachine implements TimedMachine, RunLayer {
       carried: new CarriedParts(state),
       events: this.events,
       questions: this.questions,
+      offloaded: new OffloadedRows(state),
+      offloadQueue: new OffloadQueue(state),
     };
     this.#life = new RunLifecycle(this.#tables, life);
+    this.histories = this.#life.ends.histories;
     this.reads = new RunReads(this.#tables, this.#life.turns);
     this.receipts = new Receipts(state);
   }
@@ -146,6 +154,12 @@ export class WorkflowMachine implements TimedMachine, RunLayer {
           alters ? moment.number : undefined,
         );
       }
+      case operationCodes.workflowOffload:
+        return { kind: "count", count: Number(applyOffload(this.#tables, operation)) };
+      case operationCodes.workflowTrim: {
+        const isCutShort = this.histories.trim(operation.f64(), moment.timestamp);
+        return { kind: "count", count: Number(isCutShort) };
+      }
       case operationCodes.workflowDelete:
         return this.#life.ends.deleteWorkflow(readName(operation), moment);
       case operationCodes.workflowSignalOrStart:
@@ -184,19 +198,20 @@ export class WorkflowMachine implements TimedMachine, RunLayer {
   loaded(): void {
     this.#tables.runs.each((address) => this.#index(address, "enter"));
     this.#tables.notes.loaded();
+    this.#tables.offloadQueue.loaded();
     this.receipts.loaded();
     this.questions.loaded();
   }
 
   rowSlots(): TableSlots[] {
-    const { workflows, runs, notes, output } = this.#tables;
-    const ofNotes = notes.slots((number) => runs.slotOf(number));
-    const ofParts = this.#tables.carried.slots((number) => runs.slotOf(number));
+    const { workflows, runs, notes, output, carried, offloaded, offloadQueue } = this.#tables;
+    const ofRuns = [notes, carried, offloaded, offloadQueue].map((rows) =>
+      rows.slots((number) => runs.slotOf(number)),
+    );
     return [
       workflows.slots(),
       ...runs.slots(),
-      ofNotes,
-      ofParts,
+      ...ofRuns,
       ...output.slots(),
       this.receipts.slots(),
       this.questions.slots(),
@@ -214,6 +229,17 @@ export class WorkflowMachine implements TimedMachine, RunLayer {
   kindAndId(number: number): { kind: string; id: string } | undefined {
     const run = this.#tables.runs.get(number);
     return run && { kind: this.#tables.sessions.kinds.of(run.kind).name, id: run.id };
+  }
+
+  /** The numbers of the runs that have events, by the key of those. */
+  runsByOutputKey(): Map<number, number> {
+    const { runs } = this.#tables;
+    const numbers = new Map<number, number>();
+    runs.each((address) => {
+      const { number, extension } = runs.indexed(address);
+      if (extension.outputKey !== 0) numbers.set(extension.outputKey, number);
+    });
+    return numbers;
   }
 
   nextDue(): number {

@@ -41,7 +41,10 @@ export function isRead(
  * run that has none. Throws TrubaError for an invalid request, and for any read other than a
  * single-record read.
  */
-export function operationOf(given: AnyRequest, context: { owner: Owner; tag: string }): Operation {
+export function operationOf(
+  given: AnyRequest,
+  context: { owner: Owner; tag: string; cluster?: { readonly level: number } },
+): Operation {
   const asked = checked(given);
   // The default may come from another key of a group, which need not be a valid tag.
   if (lacksTag(asked)) checkTag("tag", context.tag);

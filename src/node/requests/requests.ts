@@ -382,7 +382,7 @@ export class Requests {
     const asked = { verb, request } as AnyRequest;
     // Generate a tag only if it is needed, which is rare.
     const tag = lacksTag(asked) ? (context?.tag ?? this.newTag(context ?? {})) : "";
-    const operation = operationOf(asReleased(asked, this), { owner, tag });
+    const operation = operationOf(asReleased(asked, this), { owner, tag, cluster: this });
     if (holdsWork(verb, request)) this.owners.mayHold(owner, this.routeOf(operation.slot).id);
     return operation;
   }

@@ -129,7 +129,8 @@ export class Watches {
           read({ stack }) {
             for (;;) {
               const page = stack.workflows.reads.events(request(), found);
-              if (!feed.offer(page)) return "stopped";
+              // Events on disk are left to the next query, which can wait for them.
+              if (stack.answers.mustWait || !feed.offer(page)) return "stopped";
               if (page.more !== true) return "waiting";
             }
           },

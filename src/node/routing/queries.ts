@@ -56,6 +56,8 @@ export const queries = {
     if ("workflow" in asked.request) mustSupport(partition, "workflow.start");
     if (isRequestOf("schedule.", asked)) return readSchedules(asked, stack.schedules);
     if (isRequestOf("session.", asked)) return stack.sessions.read(asked.verb, asked.request);
+    if (asked.verb === "workflow.dryrun")
+      return stack.workflows.reads.dryRun(asked.request, partition.time.now());
     if (isRequestOf("workflow.", asked))
       return stack.workflows.reads.read(asked, partition.time.now());
     return stack.queues.read(asked.verb, asked.request);
@@ -160,11 +162,17 @@ export const queries = {
   ): Promise<ResponseOf<"workflow.events">> {
     mustSupport(partition, "workflow.events");
     const found = { number: 0 };
+    let isOnDisk = false;
     return until({
       subject: outputSubject,
       itemOf: () => found.number,
-      read: ({ stack }) => stack.workflows.reads.events(request, found),
-      isAnswer: (page) => hasNews(page),
+      read({ stack }) {
+        const page = stack.workflows.reads.events(request, found);
+        isOnDisk = stack.answers.mustWait;
+        return page;
+      },
+      // The events of a page from disk are not read yet.
+      isAnswer: (page) => isOnDisk || hasNews(page),
     });
   },
 

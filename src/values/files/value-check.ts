@@ -18,6 +18,12 @@ export interface ValueCheckOptions extends ValueDisk {
   readonly checkpoints: ReadonlyMap<number, LoadedCheckpoint>;
   /** Whether a start would treat a missing file as so many damaged values. */
   readonly hasPeers?: boolean;
+  /** Finds better names for some damaged items, in other rows than their own. */
+  readonly namesOf?: (
+    rows: DurableRows,
+    partition: number,
+    items: ReadonlySet<string>,
+  ) => Promise<ReadonlyMap<string, string>>;
   readonly onProgress?: (bytes: number, totalBytes: number) => void;
 }
 
@@ -80,9 +86,24 @@ export async function checkValues(options: ValueCheckOptions): Promise<ValueRepo
 
   const damage: ValueReport["damage"] = [];
   for (const partition of faults.size > 0 ? partitions : [])
-    await eachReference(rows, partition, (reference, item) => {
-      const text = faults.get(referenceKey(reference, partition));
-      if (text !== undefined) damage.push({ item: `${item()} in partition ${partition}`, text });
-    });
+    for (const each of await damageIn(partition, faults, options)) damage.push(each);
   return { totals, notes, damage };
+}
+
+async function damageIn(
+  partition: number,
+  faults: ReadonlyMap<string, string>,
+  { rows, namesOf }: ValueCheckOptions,
+): Promise<ValueReport["damage"]> {
+  const damage: ValueReport["damage"] = [];
+  await eachReference(rows, partition, (reference, item) => {
+    const text = faults.get(referenceKey(reference, partition));
+    if (text !== undefined) damage.push({ item: item(), text });
+  });
+  if (damage.length === 0) return [];
+  const names = await namesOf?.(rows, partition, new Set(damage.map(({ item }) => item)));
+  return damage.map(({ item, text }) => ({
+    item: `${names?.get(item) ?? item} in partition ${partition}`,
+    text,
+  }));
 }

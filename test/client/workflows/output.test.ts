@@ -241,7 +241,7 @@ suite("the output of steps", () => {
     const beyond = w.follow(3);
     await w.after();
     await w.runs.start(0, { id: "{r}2" });
-    await w.after();
+    await w.after("6s");
     const dropped = w.follow();
     await w.after();
     assert.deepEqual(
@@ -251,7 +251,7 @@ suite("the output of steps", () => {
     assert.deepEqual(dropped, ["2 missed 2", "end"]);
   });
 
-  test("a live reader gets missed for the events that keepBytes drops at the run's end", async () => {
+  test("a run's end keeps its own events, however small keepBytes is", async () => {
     await using w = await workshop(workflow("w", { keepBytes: 0 }));
     await w.deploy((ctx) =>
       ctx.step("s", async ({ emit }) => {
@@ -261,7 +261,11 @@ suite("the output of steps", () => {
     await w.start();
     const lines = w.follow();
     await w.after(200);
-    assert.deepEqual(lines, ["1 s/1/1 a", "3 missed 2", "end"]);
+    assert.deepEqual(lines, ["1 s/1/1 a", "2 s/1/1 b", "3 s/1/1 commit", "end"]);
+    assert.equal((await w.after("1h")).steps, undefined);
+    const reload = w.follow();
+    await w.after();
+    assert.deepEqual(reload, lines);
   });
 
   test("readers that connect together pass their read barriers at different times", async (t) => {

@@ -32,6 +32,8 @@ describe("the events of an id that is used again", () => {
       await w.runs.remove("r");
       await w.start(text);
     }
+    await w.runs.start("newer", { id: "{r}2" });
+    await w.after("6s");
     const read = [0, 2, 7].map((after) => w.follow(after));
     await w.after();
     assert.deepEqual(read.map(String), ["8 missed 2,end", "8 missed 2,end", "8 missed 1,end"]);

@@ -4,6 +4,7 @@ import { TrubaError } from "../../../base/errors.ts";
 import { silentLogger } from "../../../base/logger.ts";
 import { SystemClock } from "../../../base/time/system-clock.ts";
 import { referringTables } from "../../../machines/threshold.ts";
+import { namesOfRuns } from "../../../machines/workflows/run-names.ts";
 import { readManifestState } from "../../../partition/manifest-state.ts";
 import type { Manifest } from "../../../state/manifest.ts";
 import { eachLiveRow } from "../../../state/sorted-file-merge.ts";
@@ -48,6 +49,7 @@ export async function verifyValues(
           return eachLiveRow(place, must(manifests.get(partition)).sortedFiles, visit);
         },
       },
+      namesOf: namesOfRuns,
       onProgress: (bytes, totalBytes) => progress.update(bytes, totalBytes),
     });
     Object.assign(result.values, totals);

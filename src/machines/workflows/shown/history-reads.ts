@@ -1,6 +1,7 @@
 /** Brings the history of a run into one answer, from the node's cache as far as that has it. */
 import { TrubaError } from "../../../base/errors.ts";
 import { isFinished } from "../../../protocol/verbs/workflow-verbs.ts";
+import { requestRecords } from "../finished/offloaded-reads.ts";
 import { callsOf } from "../run-calls.ts";
 import type { RunRow } from "../run-row.ts";
 import { type RunTables, sessionOf } from "../run-tables.ts";
@@ -74,13 +75,4 @@ export class HistoryReads {
       new ShownHistory()
     );
   }
-}
-
-function requestRecords(tables: RunTables, run: RunRow, from: number): () => Buffer[] {
-  const { records, context } = tables.sessions;
-  const { recordsCount } = isFinished(run) ? run : sessionOf(tables, run);
-  const copies: Buffer[] = [];
-  for (let place = from; place < recordsCount; place++)
-    copies.push(context.answers.copy(records.get(run.number, place), "run", run.id));
-  return () => copies;
 }
