@@ -324,6 +324,8 @@ export const limits = {
   itemAllowanceCount: 6,
   /** The size of the errors that the maps of a run record in full, between two retries. */
   mapErrorsBytes: 524_288,
+  /** After a retry, a run with maps may grow by at least this much, for the items in progress. */
+  mapResumeBytes: 655_360,
   /** Maximum records, used signals or handled children in one turn of a run. */
   runTurnItemsMaxCount: 4_096,
   /** Maximum size of a turn that a run which has begun may write on any full node. */

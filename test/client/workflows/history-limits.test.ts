@@ -115,6 +115,21 @@ suite("other calls at the limit", () => {
     }),
   );
 
+  test("steps whose results exceed the reserve together leave space to repeat them", () =>
+    withLimits({ historyMaxBytes: 1_400_000, historyCapacityBytes: 3_000_000 }, async () => {
+      await using w = await payroll("step");
+      const code: WorkflowFunction = (ctx) =>
+        Promise.all(numbers(4).map((n) => w.pay(ctx, n))).then(() => {});
+      w.bank.resultBytes = 500_000;
+      await w.deploy(code, { as: workflow("w", { maxBytes: 10_000 }) });
+      const { error } = await w.start();
+      assert.match(String(error?.message), /smaller results and a maxBytes of 1400000, and retry/);
+      w.bank.resultBytes = 10;
+      await w.deploy(code, { as: workflow("w", { maxBytes: 1_400_000 }) });
+      await w.runs.retry("r");
+      assert.deepEqual([(await w.settled()).state, w.paid()], ["done", [0, 1, 2, 2, 3, 3]]);
+    }));
+
   test("a call does not begin unless the reserve holds its undo", () =>
     withLimits(
       { historyRecordsMaxCount: 16, historyCapacityCount: 44, historyNotesCount: 2 },

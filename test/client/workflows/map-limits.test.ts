@@ -20,7 +20,7 @@ const sizes = [
   "historyNotesBytes",
   "historyNotesCount",
   "historyRecordsMaxCount",
-  "mapConcurrencyMax",
+  "mapResumeBytes",
   "mapErrorsBytes",
 ] as const;
 
@@ -81,6 +81,27 @@ for (const kind of kinds)
         },
       );
   });
+
+suite("a map whose results grow", () => {
+  scaledTest("starts no more items than the history can hold results", "step", async (w) => {
+    const big = "x".repeat(scaled(990_000));
+    let isCorrected = false;
+    const code = (run: WorkflowContext) =>
+      run.map("load", people, { concurrency: 30 }, async (ctx, n) => {
+        await ctx.step("load", async () => {
+          w.ran.push(n);
+          await w.pause(n === 0 ? 1 : 10);
+          return !isCorrected && (n >= 30 || n % 10 === 0) && big;
+        });
+      });
+    await w.deploy(code, { as });
+    await w.start();
+    assert.match(String((await w.settled()).error?.message), /deploy items that record less/);
+    isCorrected = true;
+    await w.runs.retry("r");
+    assert.deepEqual([(await w.settled()).state, w.ran], ["done", people]);
+  });
+});
 
 suite("several large maps", () => {
   scaledTest("maps that cannot fit together are refused before any work", "step", async (w) => {

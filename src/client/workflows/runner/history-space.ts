@@ -60,7 +60,7 @@ export class HistorySpace {
   get itemsMaxCount(): number {
     const { maps } = this.#usage;
     if (maps === undefined || maps.sums.resultBytes <= limits.itemAllowanceBytes) return Infinity;
-    const bytes = maps.ceilingBytes - this.#parts.turns.bytes;
+    const bytes = Math.max(maps.ceilingBytes, this.#limitBytes) - this.#parts.turns.bytes;
     return Math.max(1, Math.floor(bytes / maps.sums.resultBytes));
   }
 
@@ -79,8 +79,7 @@ export class HistorySpace {
     // A step can be repeated with a smaller result, but only while the run has space to go on.
     if (usage.maps === undefined) return bytes <= limits.historyMaxBytes - limits.historyNotesBytes;
     return (
-      2 * freeBytes >=
-      (usage.maps.sums.unstarted + limits.mapConcurrencyMax) * limits.itemAllowanceBytes
+      2 * freeBytes >= usage.maps.sums.unstarted * limits.itemAllowanceBytes + limits.mapResumeBytes
     );
   }
 
@@ -129,7 +128,7 @@ export class HistorySpace {
     );
   }
 
-  /** Whether the last record, which has `isLong`, deserves a warning. No restart could shorten a single map. */
+  /** Whether to warn at a record with `isLong`. No restart could shorten a single map. */
   get hasBecomeLong(): boolean {
     const { replay, turns } = this.#parts;
     const { maps, lastWarnable } = this.#usage;

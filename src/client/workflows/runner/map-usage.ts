@@ -17,7 +17,7 @@ interface RecordedMap {
 }
 
 /** After this many results, a large one counts about a third in the estimate of the next. */
-const resultsMemoryCount = 20;
+const resultsMemoryCount = 200;
 
 export class MapUsage {
   /** By the key of a map, or of an item or a scope in it. */
@@ -63,7 +63,7 @@ export class MapUsage {
 
   /** Results cannot be taken back. So after a retry, items that keep to their allowance go on. */
   resumeAt(historyBytes: number): void {
-    this.#resumedBytes = historyBytes + limits.mapConcurrencyMax * limits.itemAllowanceBytes;
+    this.#resumedBytes = historyBytes + limits.mapResumeBytes;
     this.#sums.errorsBytes = this.#sums.resultBytes = 0;
   }
 
