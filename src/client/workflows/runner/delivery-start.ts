@@ -76,7 +76,7 @@ async function leaveUnread(
     host.warnRarely("history", `run "${id}" waits until its history can be read: ${error.message}`);
   else if (code !== "NOSESSION") host.report(error, id);
   held.mustBeHeld();
-  const end: TurnEnd =
+  const end: Omit<TurnEnd, "handled"> =
     code === "DATADAMAGED"
       ? { next: "failed", data: errorJson(error) }
       : { next: "waiting", untilMs: atMs + limits.historyRereadMs };
