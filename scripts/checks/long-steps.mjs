@@ -69,6 +69,7 @@ export const rounds = {
     command: "test/long/workflows/main.ts --runs # --seed @ --postgres",
     size: [500, 10_000],
   },
+  "workflow-days": { command: "test/long/workflows/days.ts", isOptional: true },
   ledger: { command: "test/long/ledger/main.ts --programs # --seed @", size: [2_000, 20_000] },
   signals: { command: "test/long/workflows/main.ts --signals # --seed @", size: [20, 60] },
   "signals-spread": {

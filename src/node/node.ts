@@ -490,6 +490,7 @@ export class Node {
       routes,
       isAlone: () => this.engine.isAlone,
       replicaCount: () => this.cluster.replicas,
+      level: () => this.cluster.level,
       documents: () => this.documents,
     });
   }

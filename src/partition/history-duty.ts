@@ -35,7 +35,8 @@ const checkStepBytes = 65_536;
 
 export class HistoryDuty implements OutcomeSink {
   readonly #parts: HistoryParts;
-  #isProposing = false;
+  /** After a failure, nothing is proposed until the next tick. */
+  #state: "idle" | "proposing" | "failed" = "idle";
   #isCheckDue = false;
   #checkedBytes = 0;
   /** The monotonic time from which runs are moved however few they are. */
@@ -50,11 +51,11 @@ export class HistoryDuty implements OutcomeSink {
   /** Called whenever the log is fully applied and proposing is allowed. */
   propose(): void {
     const { stack, partition, historyLimits } = this.#parts;
-    if (this.#isProposing || historyLimits === undefined) return;
+    if (this.#state !== "idle" || historyLimits === undefined) return;
     if (!supports(stack.level.current, "keptHistories")) return;
     const operation = this.#trim(historyLimits) ?? this.#offload(historyLimits);
     if (operation === undefined) return;
-    this.#isProposing = true;
+    this.#state = "proposing";
     // An entry of its own cannot become too large, and PostgreSQL keeps it without a copy.
     partition.seal();
     partition.open().write(operation, undefined);
@@ -64,6 +65,7 @@ export class HistoryDuty implements OutcomeSink {
 
   tick(): void {
     const { clock, partition } = this.#parts;
+    if (this.#state === "failed") this.#state = "idle";
     this.#isCheckDue = true;
     if (clock.monotonicMs() >= this.#offloadAtMs) {
       this.#offloadAtMs = clock.monotonicMs() + limits.offloadEveryMs;
@@ -74,7 +76,7 @@ export class HistoryDuty implements OutcomeSink {
 
   /** Both operations count 1 if they were cut short. */
   settle(code: number, outcome: Outcome): void {
-    this.#isProposing = false;
+    this.#state = outcome.kind === "error" ? "failed" : "idle";
     if (outcome.kind !== "count" || outcome.count === 0) return;
     if (code === operationCodes.workflowTrim) this.#isCheckDue = true;
     else this.#isOffloadDue = true;
@@ -98,7 +100,9 @@ export class HistoryDuty implements OutcomeSink {
     const batchBytes = limits.offloadBatchRatio * stack.values.minBytes;
     if (!this.#isOffloadDue && histories.readyBytes < batchBytes) return undefined;
     if (partition.admission.refusal?.outcome.code === "DISKFULL") return undefined;
+    // That search costs more than a small batch does.
+    const checksParents = this.#isOffloadDue;
     this.#isOffloadDue = false;
-    return histories.offloadOperation(entryMaxBytes);
+    return histories.offloadOperation(entryMaxBytes, { checksParents });
   }
 }

@@ -117,7 +117,7 @@ export class SceneLog {
     return operationOf({ verb, request } as AnyRequest, {
       owner: this.owner,
       tag: "t",
-      cluster: this,
+      cluster: { level: () => this.level },
     });
   }
 

@@ -16,7 +16,12 @@ const patienceMs = 400_000;
 
 /** The ten attempts of a failing undo would leave the cluster idle for minutes. */
 export function workflowSwarm(swarm: Swarm): Swarm {
-  return clientSwarm({ ...swarm, limits: { ...swarm.limits, stepAttemptsDefaultCount: 2 } });
+  // Finished runs move to disk in several parts, while the faults last.
+  const offloads = { offloadEveryMs: 1_000, offloadMaxRows: 8 };
+  return clientSwarm({
+    ...swarm,
+    limits: { ...swarm.limits, ...offloads, stepAttemptsDefaultCount: 2 },
+  });
 }
 
 export class WorkflowWorkload {

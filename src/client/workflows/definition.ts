@@ -113,7 +113,7 @@ export interface WorkflowOptions<
   readonly keep?: Duration;
   /**
    * Bytes of the histories and events of finished runs kept per partition; the oldest are dropped
-   * first. Default 4 MiB.
+   * first. Default 256 MiB, or 4 MiB in memory.
    */
   readonly keepBytes?: number;
   /**

@@ -176,11 +176,13 @@ export class OutputRows {
       const first = next;
       const rows: number[] = [];
       let size = 0;
-      while (next <= last && size < blockBytes && next - first < limits.listMaxCount) {
+      while (next <= last && size < blockBytes) {
         const row = this.#find(key, next);
+        const count = this.#countOf(row);
+        if (next > first && next + count - first > limits.listMaxCount) break;
         rows.push(row);
         size += 4 + this.#bytesOf(row);
-        next += this.#countOf(row);
+        next += count;
       }
       // An id that starts again and again must not collect a long chain of tiny blocks.
       if (first > dropped + 1 && next > last && size < sharedRowMaxBytes) return;

@@ -43,7 +43,7 @@ const namedCodes = {
 /** `tag` is used for a run without an id. Throws TrubaError for an invalid request or a read. */
 export function workflowOperation(
   asked: Extract<AnyRequest, { verb: WorkflowVerb }>,
-  context: { readonly tag: string; readonly cluster?: { readonly level: number } },
+  context: { readonly tag: string; readonly cluster?: { level(): number } },
 ): Operation {
   switch (asked.verb) {
     case "workflow.turn":
@@ -94,7 +94,7 @@ export function workflowOperation(
     case "workflow.receipt":
       return receiptOperation(asked.request);
     case "workflow.define":
-      return defineOperation(asked.request, context.cluster?.level);
+      return defineOperation(asked.request, context.cluster?.level());
     case "workflow.emit":
       throw new TrubaError("NOTSUPPORTED", "workflow.emit is one operation for each partition");
     case "workflow.get":

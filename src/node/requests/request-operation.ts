@@ -43,7 +43,7 @@ export function isRead(
  */
 export function operationOf(
   given: AnyRequest,
-  context: { owner: Owner; tag: string; cluster?: { readonly level: number } },
+  context: { owner: Owner; tag: string; cluster?: { level(): number } },
 ): Operation {
   const asked = checked(given);
   // The default may come from another key of a group, which need not be a valid tag.

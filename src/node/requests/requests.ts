@@ -85,6 +85,8 @@ export interface RequestedNode {
   isAlone(): boolean;
   /** The number of nodes that are guaranteed to hold a committed write. */
   replicaCount(): number;
+  /** The cluster's feature level. A replica that is catching up may still have a lower one. */
+  level(): number;
   documents(): DocumentService;
 }
 
@@ -382,7 +384,7 @@ export class Requests {
     const asked = { verb, request } as AnyRequest;
     // Generate a tag only if it is needed, which is rare.
     const tag = lacksTag(asked) ? (context?.tag ?? this.newTag(context ?? {})) : "";
-    const operation = operationOf(asReleased(asked, this), { owner, tag, cluster: this });
+    const operation = operationOf(asReleased(asked, this), { owner, tag, cluster: this.#node });
     if (holdsWork(verb, request)) this.owners.mayHold(owner, this.routeOf(operation.slot).id);
     return operation;
   }

@@ -350,7 +350,7 @@ const settings = {
     max: limits.delayMaxMs,
   }),
   keepBytes: count(
-    "maximum total size in bytes of the finished runs' histories and events, per partition",
+    "maximum total size in bytes of the finished runs' histories and events, per partition (default: 256 MiB, or 4 MiB in memory)",
   ),
   maxBytes: count("maximum size of one run's history in bytes", {
     min: 1_024,

@@ -180,15 +180,21 @@ async function workflows({ truba, db, tag, onError }: LoadContext): Promise<Lane
     if (context.id.endsWith("1")) await context.answer("echo", (value) => value);
     return copy.slice(0, 100);
   });
+  let previous: { id: string; input: string; atMs: number } | undefined;
   return {
     async operate() {
       const input = payload(1 / 2);
       const id = `${tag}${randomUUID()}`;
+      const atMs = performance.now();
       await (id.endsWith("0")
         ? runs.signal(id, "reply", true, { start: input })
         : runs.start(input, { id, timeout: "1h", group: nameOf(tag) }));
       if (id.endsWith("1")) assert.equal(await runs.ask(id, "echo", id), id);
       assert.equal(await runs.result(id), input.slice(0, 100));
+      // A history of this size moves to disk at once. It expires if the lane rests.
+      if (previous !== undefined && performance.now() - previous.atMs < 2_000)
+        assert.ok((await runs.get(previous.id)).input === previous.input, "a history is wrong");
+      previous = { id, input, atMs };
     },
     stop: () =>
       worker

@@ -72,8 +72,11 @@ export class KeptHistories {
   }
 
   /** Write it before the state changes. `undefined` if there is nothing to move. */
-  offloadOperation(entryMaxBytes: number): Operation | undefined {
-    const runs = this.#releasedChildren();
+  offloadOperation(
+    entryMaxBytes: number,
+    { checksParents } = { checksParents: true },
+  ): Operation | undefined {
+    const runs = checksParents ? this.#releasedChildren() : [];
     this.#tables.offloadQueue.index.each(
       -1,
       (parent, run) => parent === 0 && runs.push(run) < limits.sweepMaxRows,
