@@ -80,6 +80,19 @@ export const rounds = {
     command: "test/long/workflows/main.ts --signals # --seed @ --postgres",
     size: [20, 60],
   },
+  questions: { command: "test/long/workflows/main.ts --questions #", size: [3, 20] },
+  "questions-cluster": {
+    command: "test/long/workflows/main.ts --questions # --cluster",
+    size: [3, 20],
+  },
+  "questions-spread": {
+    command: "test/long/workflows/main.ts --questions # --spread",
+    size: [3, 20],
+  },
+  "questions-postgres": {
+    command: "test/long/workflows/main.ts --questions # --postgres",
+    size: [3, 20],
+  },
   transactions: {
     command: "test/long/transactions/main.ts --transactions #000 --rounds # --seed @",
     size: [1, 10],

@@ -121,6 +121,20 @@ suite("OpenTelemetry", () => {
       assert.deepEqual([...new Set(paths())], expected);
     });
 
+    test(`the span of a question lasts until its answer, ${way}`, async () => {
+      await using here = await world(way, { opentelemetry });
+      const carts = here.db.workflows("cart");
+      await using _worker = carts.work((ctx) =>
+        ctx.answer("add", () => Promise.reject(new Error("full"))),
+      );
+      const { id } = await carts.start();
+      await within("request", () => assert.rejects(carts.ask(id, "add"), /full/));
+      assert.deepEqual(
+        paths().filter((path) => path.startsWith("request")),
+        ["request", "request > ask cart!"],
+      );
+    });
+
     test(`one trace covers a session from new to delete, even if a group starts it, ${way}`, async () => {
       await using here = await world(way, { opentelemetry, sessions: [job] });
       const own = await here.db.sessions(job).new();

@@ -91,12 +91,34 @@ chats.work(async (ctx) => {
 for await (const event of chats.events("7", { after: 3 }))
   if (event.type === "value") typeOf(event.value).is<string>(true);
 
+const cart = workflow("cart", { questions: { add: { question: z.string().transform(Number), answer: z.number() }, show: { answer: z.string() } } });
+const carts = db.workflows(cart);
+typeOf(await carts.ask("7", "add", "2", { timeout: "5s" })).is<number>(true);
+typeOf(await carts.ask("7", "show")).is<string>(true);
+// @ts-expect-error
+await carts.ask("7", "add", 2);
+// @ts-expect-error
+await carts.ask("7", "remove");
+declare function shared(ctx: WorkflowContext): void;
+carts.work(async (ctx) => {
+  shared(ctx);
+  await ctx.child("inner", cart);
+  typeOf(await ctx.answer("add", (n) => (typeOf(n).is<number>(true), n))).is<"add" | undefined>(true);
+  typeOf(await ctx.answer({ add: async (n) => (typeOf(n).is<number>(true), n), show: () => "" })).is<"add" | "show" | undefined>(true);
+  // @ts-expect-error
+  await ctx.answer("add", () => "two");
+  // @ts-expect-error
+  await ctx.answer({ show: () => "", remove: () => 1 });
+});
+
 for (const plain of [db.workflows("plain"), db.workflows(workflow("plain", { keep: "1h" }))]) {
   plain.work(async (ctx, input) => {
     typeOf(input).is<unknown>(true);
     typeOf(await ctx.waitFor("any")).is<unknown>(true);
   });
   plain.work(async (ctx: WorkflowContext, cents: number) => ctx.step("double", () => 2 * cents));
+  plain.work((ctx) => ctx.answer({ double: (cents: number) => 2 * cents }));
+  typeOf(await plain.ask("7", "any", 1)).is<unknown>(true);
   await plain.start();
   await plain.signal("7", "any", [1]);
   typeOf(await plain.result("7")).is<unknown>(true);

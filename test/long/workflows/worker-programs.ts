@@ -3,6 +3,8 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { Program } from "../../support/processes/library-program.ts";
 
+// @inputs test/long/workflows/ dist
+
 export class WorkerPrograms implements AsyncDisposable {
   readonly programs: Program[] = [];
   readonly #file: string;

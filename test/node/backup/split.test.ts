@@ -158,10 +158,11 @@ class Sample {
     const heldChild = await started({ ...child, parent: held.session });
     await this.#world.call("workflow.turn", { ...heldChild, seen: 0, next: "done", data: "2" });
     await this.#write("workflow.signal", { ...parent, name: "go" });
+    await this.#write("workflow.ask", { ...parent, name: "add", timeoutMs: 9e9, waitMs: 0 });
     const data = '{"name":"Error","message":"declined"}';
     const task = { queue: must(this.queues.at(-1)), payload: Buffer.of(7), call: "ask" };
     await this.#write("workflow.pushtask", { ...task, session: held.session, restarts: 0 });
-    await this.#world.call("workflow.turn", { ...held, seen: 2, next, data, output });
+    await this.#world.call("workflow.turn", { ...held, seen: 3, next, data, output });
     const receipt = { receipt: parent.id, slot: randomBelow(this.#random, 16_384), untilMs: 9e12 };
     await this.#write("workflow.receipt", receipt);
     this.runs.push(parent, child);

@@ -80,6 +80,28 @@ suite(
       assert.equal(charges, 3);
     });
 
+    test("shows the answered, awaited and pending questions of a run", async () => {
+      const { db, ui } = shared;
+      const carts = db.workflows("cart");
+      await using _worker = carts.work(async (ctx) => {
+        for (;;) await ctx.answer("add", () => "three pears");
+      });
+      await carts.start(null, { id: "c" });
+      await carts.ask("c", "add", "pear");
+      const withdrawn = assert.rejects(carts.ask("c", "pay", 1, { timeout: "1h" }), {
+        code: "RUNSTATE",
+      });
+      await ui.visit("workflows/cart/c");
+      await ui.sees(/the question add#2/);
+      await ui.sees("1 × pay (pending)");
+      assert.match(
+        await ui.page.getByRole("region", { name: "Timeline" }).innerText(),
+        /add question\sdone.*add answer\sdone/s,
+      );
+      await carts.remove("c");
+      await withdrawn;
+    });
+
     test("shows the calls of parallel scopes under their scope, with deadlines and undos", async () => {
       const { db, ui } = shared;
       const trips = db.workflows("trip");

@@ -20,7 +20,7 @@ const failure = { next: "failed", data: '{"name":"Error","message":"no stock"}' 
 /** Takes the only due run, as a worker would, and writes one turn. */
 async function turn(
   { node: { requests } }: HttpWorld,
-  end: Pick<RequestOf<"workflow.turn">, "next" | "data" | "output">,
+  end: Pick<RequestOf<"workflow.turn">, "next" | "data" | "output" | "used" | "replies">,
   events: readonly unknown[] = [],
 ): Promise<void> {
   const context = { owner: detached };
@@ -56,6 +56,23 @@ suite("HTTP: workflow runs as resources", () => {
     await play([
       [post(`${run}/cancel`), 200, { cancelled: false }],
       [get("/v1/workflows"), 200, { workflows: [{ workflow: "order", done: 1 }] }],
+      [del(run), 200],
+    ]);
+  });
+
+  test("one request asks a run and returns its answer as a value", async () => {
+    const run = `${runs}/asked`;
+    const ask = (more = {}) =>
+      post(`${run}/ask`, { name: "add", data: { cents: 2 }, ...more }, { "idempotency-key": "q" });
+    await check(start("asked"), 201);
+    await check(ask({ waitMs: 1 }), 200, '{"question":"q","state":"pending"}');
+    const answered = check(ask(), 200, '{"question":"q","state":"answered","output":[2]}');
+    await turn(world(), { next: "done", used: "[0]", replies: "answered q [2]" });
+    await answered;
+    await play([
+      [get(`${run}/questions/q`), 200, { output: [2] }],
+      [get(`${run}/questions/other`), "404 NOQUESTION"],
+      [post(`${run}/ask`, { name: "add" }), "409 RUNSTATE"],
       [del(run), 200],
     ]);
   });
@@ -153,7 +170,8 @@ suite("HTTP: workflow runs as resources", () => {
     const headers = { authorization: "Bearer secret" };
     for (const path of ["/v1/workflows", runs, `${runs}/a`, `${runs}/a/result?waitMs=1`])
       await guarded.good(get(path, headers));
-    const writes = ["signal", "cancel", "retry"].map((verb) => post(`${runs}/a/${verb}`));
+    await guarded.problem(get(`${runs}/a/questions/q`, headers), "NOQUESTION");
+    const writes = ["signal", "ask", "cancel", "retry"].map((verb) => post(`${runs}/a/${verb}`));
     for (const write of [start("b"), del(`${runs}/a`), ...writes])
       await guarded.problem({ ...write, headers }, "NOPERM");
   });

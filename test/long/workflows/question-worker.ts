@@ -1,0 +1,28 @@
+/** A worker of question-rounds.ts, on the built library. Arguments: a directory, or node addresses. */
+import { isAbsolute } from "node:path";
+import { loadLibrary } from "../../support/build.ts";
+
+const truba = await loadLibrary();
+const places = process.argv.slice(2);
+const [place = ""] = places;
+const db = await (isAbsolute(place) ? truba.open(place, { shared: true }) : truba.connect(places));
+
+function onError(error: unknown, run: unknown): void {
+  // An error without a run has stopped the worker.
+  if (run === undefined) throw error;
+}
+
+db.workflows(truba.workflow("desk", { silence: "5s" })).work(
+  { onError },
+  async (ctx, count: number) => {
+    do
+      await ctx.answer("ticket", async (guest: string) => {
+        const ticket = `${++count} ${guest}`;
+        await ctx.atomic("print", (group) => group.queue("tickets").push(ticket));
+        return ticket;
+      });
+    while (count % 25 !== 0);
+    return ctx.restart(count);
+  },
+);
+console.log("ready");
