@@ -105,6 +105,7 @@ export class RunCancels {
   /** Reads each row only when it is needed, since a cancel may change other runs. */
   *#unfinishedChildren(run: RunRow, inherited: Graces): Generator<[RunRow, Graces]> {
     const events = eventsOf(this.#tables, run) ?? [];
+    if (!events.some((event) => "child" in event)) return;
     for (const call of new CallGraph(events).calls) {
       const child = call.child && childOf(this.#tables, run, call.child);
       if (child === undefined || isFinished(child)) continue;

@@ -9,6 +9,7 @@ import { TrubaError } from "../../../base/errors.ts";
 import {
   type CallName,
   callOfKey,
+  decodeEvent,
   keyOfCall,
   undoOfCall,
 } from "../../../protocol/workflow-history.ts";
@@ -145,8 +146,11 @@ export class Repeats {
     const amended = { ...happened, valuesOf: failedAt };
     const entry = history.entry(call, amended);
     if (entry === undefined) return happened;
-    const calls = await replay.callsMadeIn([...turns.records, entry.record]);
-    const next = [...calls.keys()].filter(({ cause }) => cause === order.events.length);
+    const next = await replay.callsAfter(
+      call,
+      decodeEvent(entry.text, order.events),
+      turns.records,
+    );
     const hadThem = ({ key }: Call): boolean =>
       values.areShared(this.#past.byKey.get(key)?.cause ?? -1, failedAt);
     return next.length > 0 && next.every(hadThem) ? amended : happened;

@@ -102,6 +102,8 @@ export class Replay implements ContextHost {
   readonly #causes: number[] = [];
   /** Whether the code may be running: an outcome was settled, and microtasks are left. */
   #isInCode = false;
+  /** The replay of {@link callsAfter}, and the items of maps that have gone on since it was made. */
+  #trial: { readonly replay: Replay; readonly outdated: Set<Scope | undefined> } | undefined;
   /** A delivery appends to this array. */
   #records: readonly Uint8Array[] = [];
   #deliveredCount = -1;
@@ -199,18 +201,32 @@ export class Replay implements ContextHost {
   }
 
   /** The calls that the code had made before the event at `place`, as far as it still makes them. */
-  callsBefore(place: number): Promise<Map<Call, Ask>> {
-    return this.callsMadeIn(this.#records.slice(0, place + 1));
-  }
-
-  /** The calls that the code makes in another replay, up to where it matches these records. */
-  async callsMadeIn(records: readonly Uint8Array[]): Promise<Map<Call, Ask>> {
+  async callsBefore(place: number): Promise<Map<Call, Ask>> {
     const former = new Replay(this.parts);
     const calls = new Map<Call, Ask>();
     former.calls.onAdd = (call, ask) => calls.set(call, ask);
-    await former.run(records).catch((error: unknown) => {
-      if (!(error instanceof Blocked)) throw error;
-    });
+    await former.run(this.#records.slice(0, place + 1)).catch(ignoreBlocked);
+    return calls;
+  }
+
+  /**
+   * The calls that the code would make after this outcome of a call. The items of a map are
+   * independent, so they share one trial replay.
+   */
+  async callsAfter(
+    { key, scope: { item } }: Call,
+    outcome: HistoryEvent,
+    records: readonly Uint8Array[],
+  ): Promise<Call[]> {
+    if (!this.#trial?.replay.calls.open.has(key) || this.#trial.outdated.has(item)) {
+      this.#trial = { replay: new Replay(this.parts), outdated: new Set([undefined]) };
+      await this.#trial.replay.run([...records]).catch(ignoreBlocked);
+    }
+    const { replay } = this.#trial;
+    const calls: Call[] = [];
+    replay.calls.onAdd = (call) => calls.push(call);
+    await replay.apply(outcome).catch(ignoreBlocked);
+    if (item === undefined) this.#trial = undefined;
     return calls;
   }
 
@@ -377,6 +393,7 @@ export class Replay implements ContextHost {
     assert(!this.#isInCode, "an outcome is settled before the microtasks of the last have run");
     this.#isInCode = true;
     this.values.noteReceived();
+    this.#trial?.outdated.add(calls.currentItem);
     scopes.losers.guard(settle);
     await microtasksDone();
     for (let count = 1; scopes.dropLateCalls(count < callsAfterCancelMaxCount); count++) {
@@ -522,6 +539,10 @@ export class Replay implements ContextHost {
 
 function isRetry({ event }: HistoryEvent): boolean {
   return event === "failed" || event === "rewind";
+}
+
+function ignoreBlocked(error: unknown): void {
+  if (!(error instanceof Blocked)) throw error;
 }
 
 function decoded(records: readonly Uint8Array[]): History {

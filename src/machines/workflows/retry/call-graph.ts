@@ -52,7 +52,7 @@ export class CallGraph {
   /** The repeated calls that a stop has undone before they had a new record. */
   readonly #undone: readonly GraphCall[];
   readonly #byKey = new Map<string, GraphCall>();
-  readonly #byLabel = new Map<string, GraphCall[]>();
+  #byLabel: Map<string, GraphCall[]> | undefined;
   /** For each retry that has repeated finished calls: its place, and that of their first result. */
   readonly #repeats: { readonly place: number; readonly firstResult: number }[] = [];
   readonly #sharedNames = new Set<string>();
@@ -75,10 +75,14 @@ export class CallGraph {
       this.#byKey.set(call.key, call);
     }
     const all = [...this.#byKey.values()];
-    const present = all.filter((call) => call.type !== "scope" || this.placesOf(call).length > 0);
-    const needed = new Set(present.flatMap((call) => [call, ...this.scopesOf(call)]));
-    this.calls = all.filter((call) => needed.has(call));
-    for (const call of this.calls) this.#index(call);
+    const isPresent = (call: GraphCall): boolean =>
+      call.type !== "scope" || this.placesOf(call).length > 0;
+    const needed = new Set(
+      all.every(isPresent) ? [] : all.filter(isPresent).flatMap((call) => this.scopesOf(call)),
+    );
+    this.calls = all.filter((call) => isPresent(call) || needed.has(call));
+    for (const { type, name, occurrence } of this.calls)
+      if (occurrence > 1) this.#sharedNames.add(`${type} ${name}`);
     this.#rankCalls();
   }
 
@@ -122,7 +126,9 @@ export class CallGraph {
   named(label: string): readonly GraphCall[] {
     // `get` shows the scope of a map with the type `map`.
     const calls =
-      this.#byLabel.get(label) ?? this.#byLabel.get(label.replace(/^map:/, "scope:")) ?? [];
+      (this.#byLabel ??= byLabel(this.targets)).get(label) ??
+      this.#byLabel.get(label.replace(/^map:/, "scope:")) ??
+      [];
     const exact = calls.find((call) => qualifiedLabel(call) === label);
     return exact ? [exact] : calls;
   }
@@ -186,13 +192,7 @@ export class CallGraph {
       }
     else if (event.event === "started" || "type" in event) {
       const key = must(keysIn(event)[0]);
-      const ranks = { causeRank: Infinity, lastRank: Infinity, isDropped: false };
-      const call: GraphCall = this.#byKey.get(key) ?? {
-        ...callOfKey(key),
-        key,
-        places: [],
-        ...ranks,
-      };
+      const call = this.#byKey.get(key) ?? newCall(key, "type" in event ? event : callOfKey(key));
       this.#byKey.set(key, call);
       this.unreached.delete(key);
       call.places.push(place);
@@ -223,19 +223,31 @@ export class CallGraph {
   #rank(call: GraphCall): void {
     const { cause, places } = call;
     const causeRank = cause === undefined ? Infinity : cause < 0 ? -1 : this.rankOf(cause);
-    const isWaiting = this.placesOf(call).some((place) => this.kept.has(place));
+    const isWaiting = places.some((place) => this.kept.has(place));
     call.causeRank = Math.min(isWaiting ? Infinity : causeRank, this.firstRankOf(call) - 1);
     call.lastRank = this.rankOf(must(places.at(-1)));
   }
+}
 
-  #index(call: GraphCall): void {
-    const { type, name, occurrence } = call;
-    if (occurrence > 1) this.#sharedNames.add(`${type} ${name}`);
-    for (const label of type === "undo" || type === "item"
-      ? []
-      : [labelOfCall(call), qualifiedLabel(call)])
-      this.#byLabel.set(label, [...(this.#byLabel.get(label) ?? []), call]);
-  }
+function newCall(key: string, { type, name, occurrence }: CallName): GraphCall {
+  return {
+    type,
+    name,
+    occurrence,
+    key,
+    places: [],
+    causeRank: Infinity,
+    lastRank: Infinity,
+    isDropped: false,
+  };
+}
+
+function byLabel(calls: readonly GraphCall[]): Map<string, GraphCall[]> {
+  const found = new Map<string, GraphCall[]>();
+  for (const call of calls)
+    for (const label of [labelOfCall(call), qualifiedLabel(call)])
+      found.set(label, [...(found.get(label) ?? []), call]);
+  return found;
 }
 
 function isResult(event: HistoryEvent): boolean {

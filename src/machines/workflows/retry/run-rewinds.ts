@@ -34,9 +34,12 @@ export class RunRewinds {
   resume(run: RunRow, moment: Moment): RunRow {
     const { notes } = this.#tables;
     const isExact = hasFeature(this.#tables, "exactRetry") && !run.cancelRequested;
-    const states = isExact ? RunCallStates.of(this.#tables, run) : undefined;
-    if (states === undefined) return this.#wakes.revive(run, moment);
     const failures = notes.signals(run).filter(isFailure);
+    // Reading the history of a large map takes long, and would change nothing then.
+    const needsPlan = failures.length > 0 || !run.extension.needsRules3;
+    const states = isExact && needsPlan ? RunCallStates.of(this.#tables, run) : undefined;
+    if (states === undefined) return this.#wakes.revive(run, moment);
+
     const plan = planPlain(states.graph, states);
     const { repeated } = plan;
     const names = new Set(repeated.map(endNameOf));

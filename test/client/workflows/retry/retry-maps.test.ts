@@ -188,3 +188,15 @@ test("a cancel of a run whose map has failed undoes the other items", async () =
     ["cancelled", [], [7, 6, 4]],
   );
 });
+
+test("items that have made a UUID after their failure get it again, without a replay for each", async () => {
+  await using w = await payroll(people);
+  let replaysCount = 0;
+  const audited: Item = (ctx, person) =>
+    w.pay(ctx, person).finally(() => ctx.step(ctx.uuid(), () => w.ran.push("audit")));
+  await w.fail((ctx) => (replaysCount++, w.map(ctx, audited)));
+  replaysCount = 0;
+  await w.runs.retry("r", { only: ["pay"] });
+  await w.expectPaid(people);
+  assert.ok(replaysCount < people.length, `${replaysCount} replays`);
+});
