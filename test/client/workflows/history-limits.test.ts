@@ -176,5 +176,6 @@ suite("an agent that restarts with its messages", () => {
     await w.deploy(agent(w.ran, 1_250_000), advised(error));
     await w.runs.retry("r");
     assert.deepEqual([(await w.after()).state, w.ran.length], ["done", 1_250_000 / turnBytes]);
+    assert.deepEqual(w.warnings, []);
   });
 });

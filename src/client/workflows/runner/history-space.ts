@@ -3,6 +3,7 @@
  * call begins, when a refusal loses nothing. From then on the call's end and its undo have an
  * allowance in the reserve, and a larger result may use whatever is not promised to other calls.
  */
+import { must } from "../../../base/assert.ts";
 import { TrubaError } from "../../../base/errors.ts";
 import { limits } from "../../../base/limits.ts";
 import {
@@ -132,6 +133,8 @@ export class HistorySpace {
   get hasBecomeLong(): boolean {
     const { replay, turns } = this.#parts;
     const { maps, lastWarnable } = this.#usage;
+    // After a large restart, the code may not have come to read `isLong` yet.
+    if (must(turns.records[0]).length > this.#parts.maxBytes / 2) return false;
     if (maps === undefined) return !replay.values.isLong;
     return (
       this.#isHalfFull(turns.records.length - maps.sums.count, turns.bytes - maps.largest.bytes) &&
