@@ -833,6 +833,7 @@ export const workflowVerbs = defineVerbs(common, {
       epoch: count("epoch of the worker that holds the run"),
       index: count("number of parts before this one", {
         max: limits.historyMaxBytes / limits.valueMaxBytes - 1,
+        example: 0,
       }),
       data: bytes("the part"),
     },

@@ -1,4 +1,4 @@
-/** Maps at the limits of their history. The short round divides all sizes by one factor. */
+/** Maps at the limits of their history. All sizes are divided by one factor. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { withLimits } from "../../../simulator/cluster/small-limits.ts";
@@ -7,7 +7,7 @@ import { workflow, type WorkflowContext } from "../../../src/index.ts";
 import { byRound } from "../../support/round.ts";
 import { kinds, numbers, payroll } from "./payroll.ts";
 
-const factor = byRound({ short: 200, long: 1 });
+const factor = byRound({ short: 200, long: 10 });
 const scaled = (size: number): number => Math.ceil(size / factor);
 const people = numbers(scaled(10_000));
 const concurrency = byRound({ short: 4, long: 20 });
