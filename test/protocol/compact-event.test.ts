@@ -9,6 +9,7 @@ import {
   encodeEvent,
   type HistoryEvent,
 } from "../../src/protocol/workflow-history.ts";
+import { must } from "../../src/base/assert.ts";
 
 const error = { name: "Error", message: "declined" };
 const facts = {
@@ -37,14 +38,14 @@ const earlier: HistoryEvent[] = [
 test("stored compact records decode to their events", () => {
   const records = [
     '{"format":1}',
-    encodeEvent(earlier[0]!),
+    encodeEvent(must(earlier[0])),
     '[0,5,0,"/ann",2,-1]',
     '[1,1,2,"/send",8,0,-7,"",{"untilMs":2000,"error":{"name":"Error","message":"declined"}}]',
     '[2,4,2,"",8000,"","","",{"omitted":8,"error":2}]',
     '[3,5,2,"",490,"","",1,"",""]',
   ].map((text) => Buffer.from(text));
   assert.deepEqual(decodeHistory(records).events, earlier);
-  assert.throws(() => decodeHistory([records[0]!, records[2]!]), { code: "DATAVERSION" });
+  assert.throws(() => decodeHistory([must(records[0]), must(records[2])]), { code: "DATAVERSION" });
 });
 
 test("a compact event decodes like its full form, whatever its base is", () => {
@@ -67,7 +68,7 @@ test("a compact event decodes like its full form, whatever its base is", () => {
   const values = fc.constantFrom(undefined, '""', "null", '[{"value":1}]');
   const property = fc.property(events, values, fc.nat(4), (event, value, place) =>
     assert.deepEqual(
-      decodeEvent(encodeCompact(event, value, { place, earlier })!, earlier),
+      decodeEvent(must(encodeCompact(event, value, { place, earlier })), earlier),
       decodeEvent(encodeEvent(event as HistoryEvent, value), []),
     ),
   );

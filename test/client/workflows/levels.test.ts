@@ -5,6 +5,7 @@ import type { Truba } from "../../../src/client/truba.ts";
 import { connect } from "../../../src/client/http/connect-http.ts";
 import { TestNode } from "../test-node.ts";
 import { clientOf, ways } from "../ways.ts";
+import { must } from "../../../src/base/assert.ts";
 
 const notSupported = { code: "NOTSUPPORTED", message: /feature level 2.*"truba upgrade finish"/ };
 
@@ -109,7 +110,7 @@ suite("workflows at feature level 2", () => {
 
 test("a map fails its run at feature level 3, before any item starts", async () => {
   await using node = await TestNode.start({ maxLevel: 3, gateway: false });
-  await using db = await clientOf(node, ways[0]!);
+  await using db = await clientOf(node, must(ways[0]));
   const runs = db.workflows("w");
   const started: number[] = [];
   runs.work({ onError() {} }, (ctx) => ctx.map("m", [1], (_, item) => started.push(item)));

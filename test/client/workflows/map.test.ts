@@ -4,6 +4,7 @@ import { test } from "node:test";
 import { json, queue, type WorkflowContext } from "../../../src/index.ts";
 import { bankWorkshop, people } from "./bank.ts";
 import { failing, hanging, undoable, workshop } from "./workshop.ts";
+import { must } from "../../../src/base/assert.ts";
 
 const byValue = { concurrency: 3, key: (item: string | number) => item };
 
@@ -67,7 +68,7 @@ test("nested maps with long keys give each step, task and child a key of its own
   await using w = await workshop();
   const echo = queue("echo", { schema: json(), result: json<string>() });
   await w.db.queue(echo).create();
-  w.db.queue(echo).work((task) => task.idempotencyKey!);
+  w.db.queue(echo).work((task) => must(task.idempotencyKey));
   w.db.workflows("child").work(async ({ id }) => id);
   const urls = ["a", "b"].map((end) => `https://example.com/${"ü".repeat(200)}${end}`);
   const name = "n".repeat(100);
@@ -123,7 +124,7 @@ test("an item's attempts keep their count and back-off over deploys, without a r
   }
   assert.deepEqual(w.ran, [1, 2, 3, 4, 5, 6]);
   const { steps } = (await w.runs.item("r", "m", 0))!;
-  assert.equal(steps.find(({ name }) => name === "m/0/call")!.errors.length, 2);
+  assert.equal(steps.find(({ name }) => name === "m/0/call")?.errors.length, 2);
   await w.runs.retry("r");
   await w.after("1h");
   assert.deepEqual(w.ran.slice(6), [1, 2, 3, 4, 5, 6]);
@@ -204,7 +205,7 @@ test("a map that is misused fails its run before any work", async () => {
   for (const [code, message] of cases) {
     await using w = await workshop();
     await w.deploy(code);
-    assert.match((await w.start()).error!.message, message);
+    assert.match(must((await w.start()).error).message, message);
   }
   assert.equal(workCount, 0);
 });

@@ -188,7 +188,10 @@ export class DeliveryEnd {
     const resumes = skips !== undefined && origin?.type === "undo";
     const request = resumes || replay.calls.root.isEnding ? "retry" : "cancel";
     const message = this.#withLeftovers(reasonOf(error), request);
-    const data = errorJson(error, present({ message, needsNewCode, child, call }));
+    const repeatsItems =
+      (replay.usage.maps && skips?.some((at) => isFailedWork(must(replay.order.events[at])))) ||
+      undefined;
+    const data = errorJson(error, present({ message, needsNewCode, repeatsItems, child, call }));
     const end: TurnEnd = { next: "failed", data, final: skips === undefined, ...this.#handled() };
     const last =
       skips === undefined || isFutile ? undefined : history.entryOfRun({ event: "failed", skips });
@@ -339,6 +342,10 @@ function lateFailure(host: DeliveryHost, session: string, replay: Replay): () =>
   };
   replay.onStrayCall = replay.onStrayEnd = () => void fail();
   return fail;
+}
+
+function isFailedWork(event: HistoryEvent): boolean {
+  return event.event === "error" && (event.type === "step" || event.type === "task");
 }
 
 /** Version 0.5.0 did not record whether a step has an undo. */

@@ -246,7 +246,7 @@ function firstEndedWait(
 /** The error that a parent receives when its child failed, was cancelled or was removed. */
 export function childError({ type, name, data }: RunSignal): RecordedError {
   if (type === "failed") {
-    const { child: _, call: __, ...error } = parsed(data) as StoredRunError;
+    const { child: _, call: __, repeatsItems: ___, ...error } = parsed(data) as StoredRunError;
     return without(error, "needsNewCode");
   }
   const code = type === "removed" ? "NORUN" : "RUNFAILED";

@@ -177,10 +177,13 @@ function stuckRunOf(tables: RunTables, failed: RunRow): RunRow | undefined {
     const hasNewCode = tables.workflows.alteredBy(run.kind) > sessionOf(tables, run).epoch;
     if (hasNewCode && !run.isFinal) return undefined;
     // Any client may have written the error.
-    const { needsNewCode, child } = JSON.parse(must(tables.notes.outcome(run))) as StoredRunError;
+    const { needsNewCode, repeatsItems, child } = JSON.parse(
+      must(tables.notes.outcome(run)),
+    ) as StoredRunError;
     if (run.isFinal || needsNewCode === true) stuck ??= run;
     else if (typeof child?.workflow === "string" && typeof child.id === "string")
       runs.push(childOf(tables, run, child));
+    else if (repeatsItems === true && hasFeature(tables, "maps")) return undefined;
     else {
       const states = statesOf(tables, run);
       const repeated = states ? planPlain(states.graph, states).repeated : [];

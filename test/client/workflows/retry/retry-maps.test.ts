@@ -4,6 +4,7 @@ import { test } from "node:test";
 import type { WorkflowContext } from "../../../../src/index.ts";
 import { bankWorkshop, people, withAlert } from "../bank.ts";
 import { failing, undoable } from "../workshop.ts";
+import { must } from "../../../../src/base/assert.ts";
 
 type Item = (ctx: WorkflowContext, person: number) => Promise<unknown>;
 
@@ -115,7 +116,7 @@ for (const options of [{}, { only: ["pay"] }]) {
       w.map(ctx, (inner, person) => (person === 1 ? saga : w.pay)(inner, person)),
     );
     await w.runs.retry("r", options);
-    assert.match((await w.after("1m")).error!.message, /1 of 8/);
+    assert.match(must((await w.after("1m")).error).message, /1 of 8/);
     await assert.rejects(w.runs.retry("r", options), /pay\/p1\/hold/);
     await w.runs.retry("r", { from: "pay/p1/hold" });
     assert.deepEqual([(await w.after("1m")).result, w.ran], [people, [4]]);
@@ -139,7 +140,7 @@ test("only with an item's name keeps the failures of the others", async () => {
   await using w = await payroll();
   await w.fail((ctx) => w.map(ctx));
   await w.runs.retry("r", { only: ["pay/p4"] });
-  assert.match((await w.after("1m")).error!.message, /1 of 8 items: no answer for 1/);
+  assert.match(must((await w.after("1m")).error).message, /1 of 8 items: no answer for 1/);
   await w.runs.retry("r");
   await w.expectPaid([4, 1]);
 });
