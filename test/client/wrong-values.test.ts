@@ -34,6 +34,7 @@ const extras: Readonly<Record<string, object>> = {
   "queue.move": { task: 16_000 },
   "queue.task": { task: 16_000 },
   "schedule.create": { cron: "0 3 1 1 *" },
+  "workflow.carry": { index: 0 },
 };
 
 function validValue({ type, example, item }: FieldFacts): unknown {
