@@ -2,13 +2,15 @@
 import type { Clock } from "../../src/base/time/clock.ts";
 import type { SeenRun, SeenStep } from "../../src/client/workflows/workflows.ts";
 import type { RetriedCall } from "../../src/protocol/results/workflow-results.ts";
-import type { Plan } from "./program.ts";
+import { partsOf, type Plan } from "./program.ts";
 
 /** A call of the run `id`, named as in `get`. */
 export interface CallId {
   readonly id: string;
   readonly type: string;
   readonly name: string;
+  /** Set for a scope that `ctx.map` has opened. */
+  readonly role?: "map" | "item";
 }
 
 /** The answers of `get` for a run and its descendants, by id. */
@@ -91,7 +93,8 @@ export class Evidence {
     const isKept = ({ only, listed }: Retry): boolean =>
       only !== undefined &&
       listed.some((entry) => entry.effect === "keepOrSetAside" && isSameCall(entry, call));
-    if (call.name.includes("#") || !this.retries.some(isKept))
+    const sharesNames = partsOf(this.plan.program).some((part) => "sharesNames" in part);
+    if (call.name.includes("#") || !sharesNames || !this.retries.some(isKept))
       this.violate("an item gets another's result", text);
     else this.counts.set("programs in which only matched another item by name", 1);
   }
@@ -103,6 +106,11 @@ export class Evidence {
 
 export function callText({ id, type, name }: CallId): string {
   return `${type} "${name}" of ${id}`;
+}
+
+/** The name without the items around the call, and without its number. */
+export function nameInCode({ name }: { readonly name: string }): string {
+  return name.replaceAll(/.*\/|#.*/g, "");
 }
 
 export function isSameCall(one: CallId, other: CallId): boolean {

@@ -5,9 +5,10 @@
 import { must } from "../../src/base/assert.ts";
 import type { Truba } from "../../src/client/truba.ts";
 import type { CacheOptions } from "../../src/client/workflows/run-cache.ts";
+import type { Desk } from "./desk.ts";
 import { Evidence } from "./evidence.ts";
 import { Ledger, type Sender } from "./ledger.ts";
-import { type Desk, Operator } from "./operator.ts";
+import { Operator } from "./operator.ts";
 import { bookings, payments, payroll, ProgramCode } from "./program-code.ts";
 import { partsOf, type Plan } from "./program.ts";
 

@@ -9,11 +9,23 @@ export const declinedStatus = 402;
 export interface Order extends Work {
   /** What is paid for. It is unique in its program, whatever the calls are named. */
   readonly item: string;
+  /** Of the loops and maps around the call, outermost first, as in `ann-bob`. */
   readonly person: string;
   readonly call: CallId;
   /** The scopes and child calls around the call, outermost first. */
   readonly path: readonly CallId[];
   readonly undoes: "never" | "if finished" | "always";
+  /** The questions that the call helps to answer. */
+  readonly questions: readonly Taking[];
+  readonly attempts?: number;
+  /** From `ctx.uuid()`. */
+  readonly uuid?: string;
+}
+
+/** A question, and the part of the program that has taken it. */
+export interface Taking {
+  readonly question: string;
+  readonly by: string;
 }
 
 export interface Receipt {
@@ -32,6 +44,8 @@ export interface Request {
   readonly order: Order;
   readonly key: string;
   readonly at: number;
+  /** Set once a payment has returned or thrown. */
+  end?: { readonly at: number; wasHeard(): boolean };
 }
 
 /** Its `at` is the number of its receipt. */
@@ -64,7 +78,7 @@ export class Ledger {
 
   async pay(order: Order, { key, signal }: Attempt, sender: Sender): Promise<Receipt> {
     const at = this.#evidence.note(`${callText(order.call)} requests ${order.item}, key ${key}`);
-    const request = { order, key, at };
+    const request: Request = { order, key, at };
     this.requests.push(request);
     const effect = await this.#serve(`payment of ${order.item}`, request, sender, () => {
       // A refund by key also blocks a payment that is still on its way.
@@ -73,6 +87,10 @@ export class Ledger {
       if (paid.at === at) this.#evidence.note(`paid ${order.item}, receipt ${at}`);
       this.effects.set(key, paid);
       return paid;
+    }).finally(() => {
+      const [atMs, isAborted] = [sender.clock.monotonicMs(), signal.aborted];
+      const wasHeard = (): boolean => !isAborted && !sender.mayHaveLost(atMs);
+      request.end = { at: this.#evidence.story.length, wasHeard };
     });
     if (order.heedsAbort === true) signal.throwIfAborted();
     effect.answers.push({ sender, atMs: sender.clock.monotonicMs() });
@@ -113,7 +131,7 @@ export class Ledger {
       return text;
     };
     // The items of a loop finish in another order after each repair.
-    const rank = people.findIndex((each) => each === person) + 1;
+    const rank = people.findIndex((each) => person.endsWith(each)) + 1;
     if (ms > 0) await delay(clock, ms + 4 * ((rank * (3 + this.#evidence.retries.length)) % 5));
     if (how === "declines")
       throw Object.assign(new FatalError(failure()), { status: declinedStatus });
@@ -127,7 +145,7 @@ export class Ledger {
   }
 
   #faultOf(what: string, { fault, person }: Order): Fault["how"] | undefined {
-    if (fault === undefined || (person !== "" && person !== (fault.person ?? person)))
+    if (fault === undefined || (person !== "" && !person.endsWith(fault.person ?? "")))
       return undefined;
     const fails =
       fault.repairs === 0 ? !this.#failedOnce.has(what) : this.repairsCount < fault.repairs;

@@ -4,30 +4,19 @@ import { TrubaError } from "../../src/base/errors.ts";
 import { present } from "../../src/base/present.ts";
 import { chance, type Random, randomBelow } from "../../src/base/random.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
-import { type Clock, delay } from "../../src/base/time/clock.ts";
-import type { Truba } from "../../src/client/truba.ts";
+import { delay } from "../../src/base/time/clock.ts";
 import type { SeenRun, Workflows } from "../../src/client/workflows/workflows.ts";
 import { isFinished, isOpenRun } from "../../src/protocol/verbs/workflow-verbs.ts";
 import { pick } from "../draws.ts";
-import type { Evidence, RetryRequest, Snapshot } from "./evidence.ts";
+import { Callers } from "./callers.ts";
+import type { Desk } from "./desk.ts";
+import { type Evidence, nameInCode, type RetryRequest, type Snapshot } from "./evidence.ts";
 import type { Ledger } from "./ledger.ts";
+import { judgeMaps, judgeRefusal } from "./map-judge.ts";
 import { type Input, payroll } from "./program-code.ts";
 import { judgeFailure, judgeRetries } from "./retry-judge.ts";
 import { judgeStops } from "./stop-judge.ts";
-
-export interface Desk {
-  readonly db: Truba;
-  readonly clock: Clock;
-  /**
-   * Requests take no time, so nothing happens between a dry run and its retry. Otherwise the
-   * operator retries only while no run of the program is open.
-   */
-  readonly isInstant: boolean;
-  /** How long a run may stay open after the last request. Default: three hours. */
-  readonly patienceMs?: number;
-  /** Repeats a request until its outcome is known. Every write has a request id. */
-  persist<T>(request: () => Promise<T>): Promise<T>;
-}
+import { unfoldedRun } from "./unfolded-run.ts";
 
 /** After this many requests, the operator only brings the runs to an end. */
 const choicesMaxCount = 8;
@@ -43,6 +32,7 @@ export class Operator {
   readonly #ledger: Ledger;
   readonly #random: Random;
   readonly #workflows: Workflows;
+  readonly #callers: Callers;
   readonly #bounded = new Set<string>();
   #runs: Snapshot = new Map();
   #requestsCount = 0;
@@ -53,6 +43,7 @@ export class Operator {
     this.#ledger = ledger;
     this.#random = new SeededRandom(evidence.plan.seed + 1);
     this.#workflows = desk.db.workflows(payroll) as Workflows;
+    this.#callers = new Callers(desk, evidence);
   }
 
   async play(): Promise<void> {
@@ -77,6 +68,8 @@ export class Operator {
       next = [...this.#runs.values()].find((run) => !isFinished(run))?.id;
     }
     judgeRetries(evidence, this.#ledger);
+    judgeMaps(evidence, this.#ledger, this.#runs);
+    await this.#callers.judge(this.#ledger, this.#runs);
     if (evidence.nextRun === "acknowledged")
       evidence.violate("a signal after a cancel is dropped", id);
     for (const report of reports) evidence.count(`effects reported as ${report}`);
@@ -102,7 +95,9 @@ export class Operator {
         await this.#meddle(run);
       else if (idleMs > 2_000 && this.#needsGrace(run)) await this.#cancel(id, 50);
       else await this.#signal();
-      idleMs = count === this.#requestsCount ? idleMs + pauseMs : 0;
+      // Last, since a question between a dry run and its retry would wake the run.
+      const hasNewWait = this.#callers.ask(this.#runs);
+      idleMs = count === this.#requestsCount && !hasNewWait ? idleMs + pauseMs : 0;
     }
     this.#evidence.violate("a run does not end", `${id} is ${this.#runs.get(id)?.state}`);
     return false;
@@ -112,7 +107,7 @@ export class Operator {
     const runs = new Map<string, SeenRun>();
     const ids = new Set(this.#evidence.runs.keys());
     for (const id of ids) {
-      const run = await this.#ask(() => this.#workflows.get(id));
+      const run = await this.#ask(() => unfoldedRun(this.#workflows, id));
       if (run instanceof TrubaError) continue;
       runs.set(id, run);
       for (const { child } of run.steps ?? []) if (child !== undefined) ids.add(child.id);
@@ -171,7 +166,9 @@ export class Operator {
       pick(random, failed.length > 0 && chance(random, 0.4) ? failed : calls).name;
     const roll = randomBelow(random, 20);
     if (calls.length === 0) return {};
-    const loads = calls.filter(({ name }) => name.startsWith("load"));
+    const maps = failed.filter((step) => nameInCode(step).startsWith("map"));
+    if (maps.length > 0 && chance(random, 0.25)) return { only: [pick(random, maps).name] };
+    const loads = calls.filter((step) => nameInCode(step).startsWith("load"));
     if (roll < 3 && loads.length > 0) return { from: pick(random, loads).name };
     if (roll < 6 || state !== "failed") return { from: any() };
     if (roll < 8) return { only: [...new Set([any(), any()])] };
@@ -202,8 +199,8 @@ export class Operator {
       `retries ${refusal === undefined ? "accepted" : "refused"}: ${Object.keys(request)[0] ?? "plain"}`,
     );
     if (refusal === undefined) return undefined;
-    evidence.retries.pop();
     evidence.note(`refused: ${refusal}`);
+    judgeRefusal(evidence, must(evidence.retries.pop()), refusal);
     return refusal;
   }
 
@@ -230,7 +227,7 @@ export class Operator {
   async #signal(): Promise<void> {
     for (const { id, state: runState, steps = [], signals } of this.#runs.values()) {
       const waits = steps.filter(({ type, state }) => type === "waitFor" && state === "waiting");
-      for (const name of new Set(waits.map((wait) => wait.name.replace(/#.*/, "")))) {
+      for (const name of new Set(waits.map(nameInCode))) {
         if (!isOpenRun(runState) || name === "next" || signals.some((each) => each.name === name))
           continue;
         this.#evidence.note(`SIGNAL ${id} ${name}`);
@@ -240,7 +237,14 @@ export class Operator {
   }
 
   #input(): Input {
-    return { root: this.#evidence.id, item: "", person: "", path: [], hasUndo: false };
+    return {
+      root: this.#evidence.id,
+      item: "",
+      person: "",
+      path: [],
+      questions: [],
+      hasUndo: false,
+    };
   }
 
   #write<T>(request: (options: { requestId: string }) => Promise<T>): Promise<T | TrubaError> {

@@ -1,14 +1,24 @@
 /** Runs a program as workflow code, and checks each result and error that the code receives. */
+import { must } from "../../src/base/assert.ts";
 import { present } from "../../src/base/present.ts";
 import { json, queue } from "../../src/client/definitions.ts";
 import { FatalError } from "../../src/client/fatal-error.ts";
 import type { StepContext, WorkflowContext } from "../../src/client/workflows/context.ts";
 import { workflow } from "../../src/client/workflows/definition.ts";
 import { type CallId, callText, type Evidence, type MixUp } from "./evidence.ts";
-import { declinedStatus, type Ledger, type Order, type Receipt, type Sender } from "./ledger.ts";
 import {
+  declinedStatus,
+  type Ledger,
+  type Order,
+  type Receipt,
+  type Sender,
+  type Taking,
+} from "./ledger.ts";
+import {
+  type Answer,
   type Child,
   type Loop,
+  type MapPart,
   type Payment,
   people,
   type Program,
@@ -24,6 +34,7 @@ export interface Input {
   readonly item: string;
   readonly person: string;
   readonly path: readonly CallId[];
+  readonly questions: readonly Taking[];
   readonly hasUndo: boolean;
 }
 
@@ -32,7 +43,11 @@ export interface Output {
   readonly item: string;
   readonly receipts: readonly Receipt[];
   readonly mixUps: readonly MixUp[];
+  readonly answers: readonly GivenAnswer[];
 }
+
+/** What the code takes to be the answer, or the message of the error, that a caller has got. */
+type GivenAnswer = Taking & { readonly text: string };
 
 type Sent = Order & { readonly root: string };
 
@@ -53,9 +68,12 @@ interface Place {
   readonly ctx: WorkflowContext;
   readonly path: readonly CallId[];
   readonly person: string;
+  /** What the names of calls begin with, within an item. */
+  readonly prefix: string;
+  readonly questions: readonly Taking[];
   readonly namesPerson: boolean;
   readonly undoUnfinished: boolean;
-  /** The receipts of this scope's own calls. */
+  /** The receipts of this scope's own calls, and of its items that have ended. */
   readonly held: Receipt[];
 }
 
@@ -69,6 +87,8 @@ export class ProgramCode {
   readonly #occurrences = new Map<string, number>();
   /** A worker discards some trial replays, so these count only once a step runs or the run is done. */
   readonly #mixUps: MixUp[] = [];
+  #crowdedMap: CallId | undefined;
+  readonly #answers: GivenAnswer[] = [];
 
   constructor(evidence: Evidence, ledger: Ledger, sender: Sender) {
     this.#evidence = evidence;
@@ -78,16 +98,26 @@ export class ProgramCode {
 
   async run(
     ctx: WorkflowContext,
-    { program, item, person, path, hasUndo }: Input,
+    { program, item, person, path, questions, hasUndo }: Input,
   ): Promise<Output> {
     this.#evidence.runs.set(ctx.id, { path, hasUndo });
     if (program === undefined) {
       await ctx.waitFor("next");
       this.#evidence.nextRun = "started";
-      return { id: ctx.id, item, receipts: [], mixUps: [] };
+      return { id: ctx.id, item, receipts: [], mixUps: [], answers: [] };
     }
-    const place = { ctx, path, person, namesPerson: false, undoUnfinished: false, held: [] };
-    return { id: ctx.id, item, receipts: await this.#part(program, place), mixUps: this.#mixUps };
+    const place = {
+      ctx,
+      path,
+      person,
+      prefix: "",
+      questions,
+      namesPerson: false,
+      undoUnfinished: false,
+      held: [],
+    };
+    const receipts = await this.#part(program, place);
+    return { id: ctx.id, item, receipts, mixUps: this.#mixUps, answers: this.#answers };
   }
 
   async #part(program: Program, place: Place): Receipts {
@@ -102,6 +132,10 @@ export class ProgramCode {
         return this.#scope(program, place);
       case "loop":
         return this.#loop(program, place);
+      case "map":
+        return this.#map(program, place);
+      case "answer":
+        return this.#answer(program, place);
       case "sequence":
       case "all":
       case "allSettled":
@@ -140,21 +174,33 @@ export class ProgramCode {
   }
 
   async #pay(payment: Payment, place: Place): Receipts {
-    const { is, ms, fault, heedsAbort, undo, undoUnfinished } = payment;
+    const {
+      is,
+      ms,
+      fault,
+      heedsAbort,
+      undo,
+      undoUnfinished,
+      attempts = 2,
+      backoffMs = 20,
+    } = payment;
     const { name, order } = this.#call(payment, place);
     const isAlways = undoUnfinished ?? (is === "step" && place.undoUnfinished);
     const undoes: Order["undoes"] =
       undo === undefined ? "never" : isAlways ? "always" : "if finished";
-    const sent = { ...order, undoes, ...present({ ms, fault, heedsAbort }) };
+    const uuid = payment.usesUuid === true ? place.ctx.uuid() : undefined;
+    const sent = { ...order, undoes, attempts, ...present({ ms, fault, heedsAbort, uuid }) };
     const options: object = present({ undo: undo && this.#undo(order, undo), undoUnfinished });
     const pay = (step: StepContext) => {
       for (const each of this.#mixUps) this.#evidence.mixUp(each);
+      if (this.#crowdedMap !== undefined)
+        this.#evidence.violate("a map exceeds its concurrency", callText(this.#crowdedMap));
       return this.#ledger.pay(sent, step, this.#sender);
     };
     const called =
       is === "task"
         ? place.ctx.task(name, payments, sent, options)
-        : place.ctx.step(name, pay, { attempts: 2, backoff: { first: 20 }, ...options });
+        : place.ctx.step(name, pay, { attempts, backoff: { first: backoffMs }, ...options });
     if (payment.reusesValue === true) sent.item += " (overwritten)";
     const receipt = await this.#outcome(order, called);
 
@@ -164,7 +210,7 @@ export class ProgramCode {
 
   async #child(child: Child, place: Place): Receipts {
     const { name, order } = this.#call(child, place);
-    const { root, item, person, path, call } = order;
+    const { root, item, person, path, call, questions } = order;
     const undo = child.undo && this.#undo(order, child.undo);
     const input = {
       root,
@@ -172,6 +218,7 @@ export class ProgramCode {
       item,
       person,
       path: [...path, call],
+      questions,
       hasUndo: undo !== undefined,
     };
     const options = undo && { undo: ({ id }: Output, step: StepContext) => undo(id, step) };
@@ -190,10 +237,7 @@ export class ProgramCode {
   }
 
   async #loop(loop: Loop, place: Place): Receipts {
-    const load = (): string[] => {
-      const first = loop.list === "changing" ? this.#evidence.retries.length % people.length : 0;
-      return [...people, ...people].slice(first, first + loop.count);
-    };
+    const load = (): string[] => this.#listOf(loop, place);
     const list = loop.list === undefined ? load() : await place.ctx.step(loop.name, load);
     const limited = limiter(loop.limit ?? Infinity);
     const namesPerson = loop.sharesNames !== true;
@@ -204,18 +248,101 @@ export class ProgramCode {
     );
   }
 
+  async #map(map: MapPart, place: Place): Receipts {
+    const evidence = this.#evidence;
+    const { concurrency, isKeyed = false } = map;
+    const load = (): string[] => this.#listOf(map, place);
+    const loader = this.#call({ is: "step", name: `load-${map.name}` }, place);
+    const list = map.list === undefined ? load() : await place.ctx.step(loader.name, load);
+    const { name, order } = this.#call(map, place);
+    const call: CallId = { ...order.call, type: "scope", role: "map" };
+    const keys = list.map((person, index) => (isKeyed ? person.replace(/.*-/, "") : String(index)));
+    const nameOf = (index: number): string => `${place.prefix}${name}/${keys[index]}`;
+    const failed = new Set<number>();
+    let openCount = 0;
+    // An item gets its number when the one before it starts.
+    let label = this.#labelOf(nameOf(0));
+
+    const work = async (ctx: WorkflowContext, person: string, index: number) => {
+      const path = [...place.path, call, { ...call, name: label, role: "item" } as const];
+      const inner = {
+        ctx,
+        path,
+        person,
+        prefix: `${nameOf(index)}/`,
+        namesPerson: false,
+        held: [],
+      };
+      label = this.#labelOf(nameOf(index + 1));
+      // A retry reopens items, whose calls then wait.
+      if (++openCount > concurrency && evidence.retries.length === 0) this.#crowdedMap = call;
+      try {
+        return { person, receipts: await this.#part(map.body, { ...place, ...inner }) };
+      } catch (error) {
+        failed.add(index);
+        throw error;
+      } finally {
+        openCount--;
+        place.held.push(...inner.held);
+      }
+    };
+
+    const key = isKeyed && { key: (_: string, index: number) => must(keys[index]) };
+    try {
+      const results = await place.ctx.map(name, list, { concurrency, ...key }, work);
+      if (results.map(({ person }) => person).join() !== list.join())
+        evidence.violate("the results of a map are out of order", callText(call));
+      if (failed.size > 0) evidence.violate("a map hides a failed item", callText(call));
+      return results.flatMap(({ receipts }) => receipts);
+    } catch (error) {
+      const named = (error as { keys?: string[] }).keys ?? [];
+      // An item that has returned still fails if it cannot undo a call that it has left open.
+      const expected = keys.filter((each, index) => failed.has(index) || named.includes(each));
+      if (error instanceof AggregateError && named.join() !== expected.join())
+        evidence.violate("a map hides a failed item", callText(call));
+      throw error;
+    }
+  }
+
+  async #answer(answer: Answer, place: Place): Receipts {
+    const { name, body, timeout } = answer;
+    const by = this.#call(answer, place).order.item;
+    const given: GivenAnswer[] = [];
+    const work = async (question: string): Promise<string> => {
+      const questions = [...place.questions, { question, by }];
+      const reply = (text: string): string => (given.push({ question, by, text }), text);
+      try {
+        const receipts = await this.#part(body, { ...place, questions });
+        return reply(`${question} gets ${by} [${receipts.map(({ number }) => number).join()}]`);
+      } catch (cause) {
+        throw new Error(reply(`${question} fails in ${by}`), { cause });
+      }
+    };
+    await place.ctx.answer(name, work, timeout === undefined ? undefined : { timeout });
+    this.#answers.push(...given);
+    return [];
+  }
+
+  #listOf({ list, count }: Loop | MapPart, { person }: Place): string[] {
+    const first = list === "changing" ? this.#evidence.retries.length % people.length : 0;
+    const names = [...people, ...people].slice(first, first + count);
+    return person === "" ? names : names.map((name) => `${person}-${name}`);
+  }
+
   #call(part: { is: string; name: string }, place: Place): { name: string; order: Sent } {
-    const { ctx, person, path } = place;
+    const { ctx, person, path, prefix, questions } = place;
     const item = person === "" ? part.name : `${part.name}-${person}`;
     const name = place.namesPerson ? item : part.name;
+    const call = { id: ctx.id, type: part.is, name: this.#labelOf(prefix + name) };
+    const root = this.#evidence.id;
+    return { name, order: { root, item, person, call, path, questions, undoes: "never" } };
+  }
+
+  /** Counts a call of this name, and returns its name in `get`. */
+  #labelOf(name: string): string {
     const occurrence = (this.#occurrences.get(name) ?? 0) + 1;
     this.#occurrences.set(name, occurrence);
-    const call = {
-      id: ctx.id,
-      type: part.is,
-      name: occurrence === 1 ? name : `${name}#${occurrence}`,
-    };
-    return { name, order: { root: this.#evidence.id, item, person, call, path, undoes: "never" } };
+    return occurrence === 1 ? name : `${name}#${occurrence}`;
   }
 
   #undo(order: Order, work: Work) {

@@ -11,7 +11,7 @@ export interface Fault {
   readonly how: "declines" | "is down" | "loses the answer" | "hangs";
   /** It lasts for this many repairs by the operator. With 0, only the first request fails. */
   readonly repairs: number;
-  /** In a loop, it affects only this person. */
+  /** In a loop or map, it affects only this person. */
   readonly person?: string;
 }
 
@@ -31,6 +31,10 @@ interface Undoable {
 export interface Payment extends Work, Undoable {
   readonly is: "step" | "task";
   readonly undoUnfinished?: boolean;
+  /** Of a step. Default 2. */
+  readonly attempts?: number;
+  readonly backoffMs?: number;
+  readonly usesUuid?: boolean;
 }
 
 export interface Child extends Undoable {
@@ -60,11 +64,27 @@ export interface Loop {
   readonly list?: "stable" | "changing";
 }
 
+export interface MapPart extends Pick<Loop, "name" | "body" | "count" | "list"> {
+  readonly is: "map";
+  readonly concurrency: number;
+  readonly isKeyed?: boolean;
+}
+
+/** Waits for a question, and answers it with the receipts of its body. */
+export interface Answer {
+  readonly is: "answer";
+  readonly name: string;
+  readonly body: Program;
+  readonly timeout?: number;
+}
+
 export type Program =
   | Payment
   | Child
   | Scope
   | Loop
+  | MapPart
+  | Answer
   | { readonly is: "atomic"; readonly name: string }
   | { readonly is: "waitFor"; readonly name: string; readonly timeout?: number }
   | { readonly is: "sleep"; readonly duration: number }
@@ -80,8 +100,35 @@ export interface Plan {
   readonly timeout?: number;
 }
 
-export function randomPlan(seed: number): Plan {
+/** The parts that version 0.6.0 does not know. */
+export type Feature = "map" | "answer";
+
+/** What lies around a part. */
+interface Nesting {
+  readonly isInLoop: boolean;
+  /** The number of loops and maps. */
+  readonly depth: number;
+}
+
+const outermost: Nesting = { isInLoop: false, depth: 0 };
+const innermost: Nesting = { isInLoop: true, depth: 2 };
+
+const featureMixtures: readonly (readonly Feature[])[] = [
+  [],
+  [],
+  ["map"],
+  ["map"],
+  ["map"],
+  ["answer"],
+  ["map", "answer"],
+];
+
+export function randomPlan(
+  seed: number,
+  features = pick(new SeededRandom(seed + 3), featureMixtures),
+): Plan {
   const random = new SeededRandom(seed);
+  const hasMaps = features.includes("map");
   const oneOf = <const T>(...choices: T[]): T => pick(random, choices);
   const maybe = <const T>(share: number, value: T) => (chance(random, share) ? value : undefined);
   const faultShare = oneOf(0.15, 0.3, 0.6);
@@ -117,6 +164,9 @@ export function randomPlan(seed: number): Plan {
       reusesValue: maybe(is === "task" ? 0.1 : 0, true),
     }),
     ...maybe(0.7, present({ undo: undo(), undoUnfinished: maybe(0.35, true) })),
+    ...(hasMaps && maybe(0.3, { usesUuid: true })),
+    // A map only counts the attempts between the first and the last.
+    ...(hasMaps && is === "step" && maybe(0.3, { attempts: 4, backoffMs: oneOf(10, 10, 2_000) })),
   });
 
   const leaf = (): Program => {
@@ -129,8 +179,13 @@ export function randomPlan(seed: number): Plan {
     return payment(chance(random, taskShare) ? "task" : "step");
   };
 
-  const tree = (size: number, isInLoop: boolean): Program => {
+  const tree = (size: number, nesting: Nesting): Program => {
+    const { isInLoop, depth } = nesting;
     if (size <= 1 && chance(random, 0.75)) return leaf();
+    const feature = features.length > 0 ? maybe(0.3, pick(random, features)) : undefined;
+    if (feature === "answer") return wrap(feature, tree(size - 1, nesting));
+    if (feature === "map" && depth < 2)
+      return wrap(feature, tree(size * 0.7, { isInLoop, depth: depth + 1 }));
     const is =
       maybe(isInLoop && favourite === "loop" ? 0 : 0.3, favourite) ??
       oneOf(
@@ -139,11 +194,12 @@ export function randomPlan(seed: number): Plan {
         ...(hasStops ? (["scope", "scope", "scope"] as const) : []),
         ...(isInLoop ? [] : (["loop", "loop", "loop"] as const)),
       );
-    if (is === "loop") return wrap(is, tree(size / 2, true));
+    if (is === "loop")
+      return depth < 2 ? wrap(is, tree(size / 2, { isInLoop: true, depth: depth + 1 })) : leaf();
     if (is === "child" || is === "scope" || is === "catch" || is === "rethrow")
-      return wrap(is, tree(size - 1, isInLoop));
+      return wrap(is, tree(size - 1, nesting));
     const length = oneOf(2, 2, 3);
-    return { is, of: Array.from({ length }, () => tree(size / length, isInLoop)) };
+    return { is, of: Array.from({ length }, () => tree(size / length, nesting)) };
   };
 
   const wrap = (is: Extract<Program, { body: Program }>["is"], body: Program): Program => {
@@ -169,6 +225,16 @@ export function randomPlan(seed: number): Plan {
         const count = oneOf(2, 3, 4);
         return { is, name: name("load"), count, ...options, body };
       }
+      case "map": {
+        const options = present({
+          isKeyed: maybe(0.65, true),
+          list: maybe(0.35, oneOf("stable", "changing", "changing")),
+        });
+        const count = maybe(0.05, oneOf(0, 1)) ?? oneOf(2, 2, 3, 4);
+        return { is, name: name("map"), count, concurrency: oneOf(1, 2, 2, 3), ...options, body };
+      }
+      case "answer":
+        return { is, name: name("ask"), ...maybe(0.3, { timeout: 50 + 2 * ms() }), body };
       case "catch":
         return { is, body, handler: leaf() };
       case "rethrow":
@@ -187,13 +253,26 @@ export function randomPlan(seed: number): Plan {
     if (chance(random, 0.6)) body = { is: "sequence", of: oneOf([leaf(), body], [body, leaf()]) };
     if (chance(random, 0.4)) body = wrap("child", body);
     if (chance(random, 0.2)) body = wrap(oneOf("scope", "catch", "rethrow", "child"), body);
-    body = wrap("loop", body);
+    if (features.includes("answer"))
+      body = oneOf(wrap("answer", body), beside(body, wrap("answer", leaf())));
+    body = hasMaps ? mapOf(body) : wrap("loop", body);
     return chance(random, 0.5) ? wrap("rethrow", body) : body;
   };
 
-  const of = chance(random, 0.35)
+  const beside = (one: Program, other: Program): Program => ({
+    is: oneOf("sequence", "all", "all", "allSettled", "race"),
+    of: oneOf([one, other], [other, one]),
+  });
+
+  const mapOf = (item: Program): Program => {
+    let body = wrap("map", chance(random, 0.3) ? beside(item, tree(2, innermost)) : item);
+    if (chance(random, 0.3)) body = beside(body, tree(2, innermost));
+    return chance(random, 0.4) ? wrap(oneOf("map", "loop", "scope", "catch", "child"), body) : body;
+  };
+
+  const of = chance(random, features.length > 0 ? 0.5 : 0.35)
     ? [leaf(), batch(), leaf()]
-    : [tree(oneOf(1, 2, 4), false), tree(oneOf(1, 3, 6), false)];
+    : [tree(oneOf(1, 2, 4), outermost), tree(oneOf(1, 3, 6), outermost)];
   const timeout = maybe(0.15 + hangShare, oneOf(50, 200, 1_000, 5_000));
   return { seed, program: { is: "sequence", of }, ...present({ timeout }) };
 }

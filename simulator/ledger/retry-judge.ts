@@ -16,6 +16,8 @@ export function judgeRetries(evidence: Evidence, ledger: Ledger): void {
   judgePayments(evidence, ledger);
   judgeBookings(evidence, ledger);
   judgeDryRuns(evidence, ledger);
+  judgeAttempts(evidence, ledger);
+  judgeUuids(evidence, ledger);
 }
 
 /** After a plain retry, a run must not fail with the old error of a child that it had not heard. */
@@ -41,6 +43,36 @@ function judgeKeys(evidence: Evidence, { requests, refunds }: Ledger): void {
     if (refund !== undefined && retriesBetween(evidence, refund, request).length > 0)
       evidence.violate("a refunded key is used again", `${key} for ${order.item}`);
   }
+}
+
+function judgeAttempts(evidence: Evidence, { requests }: Ledger): void {
+  const heard = requests.filter(({ end }) => end?.wasHeard() === true);
+  for (const request of heard) {
+    const { call, attempts = Infinity } = request.order;
+    const { length } = heard.filter(
+      (each) =>
+        each.key === request.key &&
+        each.at <= request.at &&
+        retriesBetween(evidence, each, request).length === 0,
+    );
+    if (length > attempts) evidence.violate("a call gets too many attempts", callText(call));
+  }
+}
+
+/** A service may use a UUID in place of the key. Only a repeat of an earlier call may change it. */
+function judgeUuids(evidence: Evidence, { requests }: Ledger): void {
+  const all = requests.filter(({ order }) => order.uuid !== undefined);
+  for (const [index, second] of all.entries())
+    for (const first of all.slice(0, index)) {
+      const { uuid, item } = second.order;
+      const mayChange = retriesBetween(evidence, first, second).some(
+        (retry) => retry.from !== undefined || repeatsFinished(retry),
+      );
+      if (first.order.uuid === uuid && first.order.item !== item)
+        evidence.violate("a UUID has two items", `${first.order.item} and ${item}`);
+      if (first.order.uuid !== uuid && first.key === second.key && !mayChange)
+        evidence.violate("a call gets another UUID", callText(second.order.call));
+    }
 }
 
 function judgePayments(evidence: Evidence, ledger: Ledger): void {

@@ -13,6 +13,7 @@ const requiredMembers = new Set([
   "handler",
   "of",
   "count",
+  "concurrency",
   "duration",
   "how",
   "repairs",
@@ -40,7 +41,7 @@ function* smaller(value: unknown): Iterable<unknown> {
   } else if (typeof value === "object" && value !== null) {
     if ("body" in value) yield value.body;
     if ("of" in value) yield* value.of as unknown[];
-    if ("count" in value && value.count !== 2) yield { ...value, count: 2 };
+    if ("count" in value && (value.count as number) > 2) yield { ...value, count: 2 };
     for (const [name, member] of Object.entries(value)) {
       if (!requiredMembers.has(name) && !(name === "undo" && "undoUnfinished" in value))
         yield Object.fromEntries(Object.entries(value).filter(([other]) => other !== name));

@@ -77,12 +77,18 @@ function stopsAround(evidence: Evidence, { at, calls }: Debt, runs: Snapshot): S
     const isOpen = own.every((call) => !evidence.settled.has(callText(call)));
     for (const scope of own.filter(({ type }) => type === "scope")) {
       const { state, errors } = stepOf(runs, scope) ?? {};
-      if (state === "failed" || state === "timeout" || (state === "done" && isOpen))
+      // A failed map or item undoes nothing, unless the end of the run has stopped it.
+      const undoes = scope.role === undefined || errors?.at(-1)?.message === "the run has ended";
+      if ((state === "failed" && undoes) || state === "timeout" || (state === "done" && isOpen))
         stops.push({ what: `the end of ${callText(scope)}`, error: errors?.at(-1)?.message });
     }
     if (run.state === "cancelled")
       stops.push({ what: `the cancel of ${id}`, error: run.error?.message });
-    if (id === calls[0]?.id && own.length === 1 && evidence.rolledBack.has(at))
+    if (
+      id === calls[0]?.id &&
+      own.slice(1).every(({ role }) => role) &&
+      evidence.rolledBack.has(at)
+    )
       stops.push({ what: "a rollback", error: undefined });
     // From here on, the undo of the child stands for its calls.
     if (run.state === "done") break;

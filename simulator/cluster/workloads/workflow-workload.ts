@@ -3,7 +3,7 @@ import { type Random, randomBelow } from "../../../src/base/random.ts";
 import { delay } from "../../../src/base/time/clock.ts";
 import type { Truba } from "../../../src/client/truba.ts";
 import { LedgerCheck } from "../../ledger/ledger-check.ts";
-import type { Desk } from "../../ledger/operator.ts";
+import type { Desk } from "../../ledger/desk.ts";
 import { randomPlan } from "../../ledger/program.ts";
 import type { Cluster } from "../cluster.ts";
 import type { Swarm } from "../swarm.ts";

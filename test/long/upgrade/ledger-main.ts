@@ -138,7 +138,7 @@ function isAsReleased(property: string, evidence: Evidence, oldRecords: string):
 
 /** Leaves out what a program for version 0.6.0 cannot do. */
 function planForBoth(seed: number): Plan {
-  const plan = randomPlan(seed);
+  const plan = randomPlan(seed, []);
   for (const part of partsOf(plan.program)) {
     Reflect.deleteProperty(part, "reusesValue");
     if (part.is === "task") Reflect.deleteProperty(part, "undoUnfinished");

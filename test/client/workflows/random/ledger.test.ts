@@ -16,7 +16,8 @@ async function playSeeds(count: number, planOf: (seed: number) => Plan): Promise
   }
 }
 
-test("random workflows pay once, and undo what they stop", () => playSeeds(20, randomPlan));
+test("random workflows pay once, and undo what they stop", () =>
+  playSeeds(20, (seed) => randomPlan(seed, [])));
 
 const fault = { how: "loses the answer", repairs: 1, person: "ann" } as const;
 const pay: Payment = { is: "step", name: "pay", ms: 10, fault, undo: {}, undoUnfinished: true };
