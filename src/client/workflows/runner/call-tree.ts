@@ -218,6 +218,8 @@ export class Scope {
   readonly item: Scope | undefined;
   /** For an item: see `running-map.ts`. */
   isQueued = false;
+  /** For an item: called if a child or task begins in it while it is queued. */
+  claimPlace: (() => void) | undefined;
   #isAbandoned = false;
   #state: ScopeState = { name: "open" };
   #hasUndone = false;
@@ -418,6 +420,17 @@ export class CallTree {
     this.index.delete(call);
     transition();
     this.index.add(call);
+    if (call.isQueued && isDelegated(call))
+      for (const scope of call.scope.path) if (scope.isQueued) scope.claimPlace?.();
+  }
+
+  /** Holds back the calls of an item that have not begun. */
+  queue(item: Scope): void {
+    item.isQueued = true;
+    for (const call of this.within(item)) {
+      this.index.delete(call);
+      this.index.add(call);
+    }
   }
 
   /** Lets the calls of a queued item start. */
@@ -447,6 +460,11 @@ export class CallTree {
     this.#occurrences.set(key, occurrence);
     return occurrence;
   }
+}
+
+/** Whether this is a child or task that has begun, and so goes on without the worker. */
+export function isDelegated({ type, begun }: Call): boolean {
+  return begun !== undefined && (type === "child" || type === "task");
 }
 
 /** The outermost scope that is stopping this call, which then neither starts nor times out. */

@@ -10,7 +10,7 @@ import { must } from "../../../base/assert.ts";
 import { Fifo } from "../../../base/fifo.ts";
 import { nameOfItem } from "../../../protocol/item-names.ts";
 import { labelOfCall } from "../../../protocol/workflow-history.ts";
-import type { CallTree, Scope, ScopeOutcome } from "./call-tree.ts";
+import { type CallTree, isDelegated, type Scope, type ScopeOutcome } from "./call-tree.ts";
 import type { MapItems } from "./map-items.ts";
 import type { Scopes } from "./scopes.ts";
 
@@ -29,7 +29,9 @@ export class RunningMap {
   readonly #scope: Scope;
   readonly #outcomes: ScopeOutcome[] = [];
   readonly #queued = new Fifo<Scope>();
-  #runningCount = 0;
+  /** Queued items that have given up their places. They come first. */
+  readonly #displaced: Scope[] = [];
+  readonly #running = new Set<Scope>();
   #endedCount = 0;
 
   constructor(name: string, outer: Scope, parts: MapParts) {
@@ -44,7 +46,7 @@ export class RunningMap {
   }
 
   readonly #hasCapacity = (maxCount = Infinity): boolean =>
-    this.#runningCount < Math.min(maxCount, this.#parts.items.concurrency);
+    this.#running.size < Math.min(maxCount, this.#parts.items.concurrency);
 
   get #isOpen(): boolean {
     return this.#scope.state === "open" && !this.#parts.scopes.isCodeOver;
@@ -64,9 +66,10 @@ export class RunningMap {
     const { calls, scopes } = this.#parts;
     const ask = { ...plainScope(name, this.#scope), isItem: true } as const;
     const item = scopes.open(ask, this.#scope, occurrence);
-    if (this.#hasCapacity()) this.#runningCount++;
+    item.claimPlace = () => this.#claimPlace(item);
+    if (this.#hasCapacity()) this.#running.add(item);
     else {
-      item.isQueued = true;
+      calls.queue(item);
       this.#queued.push(item);
     }
     this.#offer(index + 1);
@@ -77,6 +80,18 @@ export class RunningMap {
     );
   }
 
+  /** A recorded child or task is at work already, so a reopened item must wait in its stead. */
+  #claimPlace(item: Scope): void {
+    const { calls } = this.#parts;
+    const idle = [...this.#running].findLast((each) => !calls.within(each).some(isDelegated));
+    if (idle === undefined) return;
+    this.#running.delete(idle);
+    this.#displaced.push(idle);
+    calls.queue(idle);
+    this.#running.add(item);
+    calls.admit(item);
+  }
+
   #ended(item: Scope, index: number, outcome: ScopeOutcome): void {
     if (!this.#isOpen) return;
     const { calls } = this.#parts;
@@ -84,10 +99,10 @@ export class RunningMap {
     this.#endedCount++;
     // A failed item may have calls that are still open.
     if (item.isQueued) calls.admit(item);
-    else this.#runningCount--;
-    for (let next; this.#hasCapacity() && (next = this.#queued.shift());) {
+    else this.#running.delete(item);
+    for (let next; this.#hasCapacity() && (next = this.#displaced.pop() ?? this.#queued.shift());) {
       if (!next.isQueued) continue;
-      this.#runningCount++;
+      this.#running.add(next);
       calls.admit(next);
     }
     this.#maybeEnd();

@@ -127,7 +127,15 @@ export function planFrom(
     // A failed child has finished work, which a new run would do again.
     (states.stateOf(call) !== "failed" || call.type === "child") &&
     !(states.isStopped(call) || isUndoneSince(graph, call, cut) || followsUndone(call));
-  const plan = { mode: "from", cut, named: [target], ...split(affected, isKept) } as const;
+  const { repeated, kept } = split(affected, isKept);
+  const spared = failuresOfOtherItems(graph, target, new Set(affected));
+  const plan = {
+    mode: "from",
+    cut,
+    named: [target],
+    repeated,
+    kept: [...kept, ...spared],
+  } as const;
   const answered = answerAgainst(graph, plan.repeated);
   return answered === undefined ? plan : { obstacle: "answered", call: answered };
 }
@@ -227,6 +235,24 @@ function cutBefore(
     else cut = call.lastRank;
   }
   return refused === undefined ? cut : { obstacle: "undone", call: refused };
+}
+
+/** Going back within an item must not repeat what the worker has marked in the other items. */
+function failuresOfOtherItems(
+  graph: CallGraph,
+  target: GraphCall,
+  affected: ReadonlySet<GraphCall>,
+): GraphCall[] {
+  const itemOf = ({ key }: GraphCall) => (graph.maps.items.has(key) ? key : graph.maps.itemOf(key));
+  if (itemOf(target) === undefined) return [];
+  const around = new Set([undefined, ...[target, ...graph.scopesOf(target)].map(itemOf)]);
+  return graph.calls.filter(
+    (call) =>
+      call.places.some((place) => graph.marked.has(place)) &&
+      !affected.has(call) &&
+      !around.has(itemOf(call)) &&
+      hasKeepableEvents(graph, call),
+  );
 }
 
 /** The rank before which these calls have given nothing to the code, and have stopped nothing. */

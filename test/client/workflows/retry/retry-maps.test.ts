@@ -201,3 +201,36 @@ test("items that have made a UUID after their failure get it again, without a re
   await w.expectPaid(people);
   assert.ok(replaysCount < people.length, `${replaysCount} replays`);
 });
+
+for (const from of ["pay/p1", "pay/p1/transfer"])
+  test(`going back to ${from} leaves another failed item failed`, async () => {
+    await using w = await payroll();
+    await w.fail((ctx) => w.map(ctx));
+    const { calls } = await w.runs.retry("r", { from, dryRun: true });
+    assert.deepEqual(
+      calls.map(({ name }) => name),
+      ["pay/p1/transfer"],
+    );
+    await w.runs.retry("r", { from });
+    assert.deepEqual([(await w.after("1m")).state, w.ran], ["failed", [1]]);
+    await w.runs.retry("r");
+    await w.expectPaid([1, 4]);
+  });
+
+test("a repeated item waits for the place that a later item's task still has", async () => {
+  await using w = await payroll([0]);
+  await w.db.queue("q").create();
+  await w.fail((ctx) =>
+    Promise.all([
+      ctx.map("pay", [0, 1], { concurrency: 1 }, (item, person) =>
+        person === 0 ? w.pay(item, person) : item.task("ship", "q", "").then(() => person),
+      ),
+      ctx.sleep("1s").then(() => w.pay(ctx, 0)),
+    ]),
+  );
+  await w.runs.retry("r");
+  assert.deepEqual([(await w.after("1m")).state, w.ran], ["waiting", [0]]);
+  w.db.queue("q").work(() => void w.ran.push("ship"));
+  const { state, error } = await w.after("1m");
+  assert.deepEqual([state, error, w.ran], ["done", undefined, [0, "ship", 0]]);
+});
