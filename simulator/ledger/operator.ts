@@ -107,7 +107,11 @@ export class Operator {
     const runs = new Map<string, SeenRun>();
     const ids = new Set(this.#evidence.runs.keys());
     for (const id of ids) {
-      const run = await this.#ask(() => unfoldedRun(this.#workflows, id));
+      const read = () => this.#ask(() => unfoldedRun(this.#workflows, id));
+      // Another run may take over the id between the reads of a map and of its items.
+      const run = await read().then((first) => (first instanceof TrubaError ? read() : first));
+      if (run instanceof TrubaError && run.code !== "NORUN")
+        this.#evidence.violate("a run cannot be read", run.message);
       if (run instanceof TrubaError) continue;
       runs.set(id, run);
       for (const { child } of run.steps ?? []) if (child !== undefined) ids.add(child.id);

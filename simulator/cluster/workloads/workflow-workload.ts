@@ -2,6 +2,7 @@
 import { type Random, randomBelow } from "../../../src/base/random.ts";
 import { delay } from "../../../src/base/time/clock.ts";
 import type { Truba } from "../../../src/client/truba.ts";
+import { drawCaches, eagerCacheLimits } from "../../ledger/cache-modes.ts";
 import { LedgerCheck } from "../../ledger/ledger-check.ts";
 import type { Desk } from "../../ledger/desk.ts";
 import { randomPlan } from "../../ledger/program.ts";
@@ -14,14 +15,17 @@ const programsCount = 8;
 /** Longer than the faults, a silence timeout and the isolation of a run together. */
 const patienceMs = 400_000;
 
-/** The ten attempts of a failing undo would leave the cluster idle for minutes. */
 export function workflowSwarm(swarm: Swarm): Swarm {
-  // Finished runs move to disk in several parts, while the faults last.
-  const offloads = { offloadEveryMs: 1_000, offloadMaxRows: 8 };
-  return clientSwarm({
-    ...swarm,
-    limits: { ...swarm.limits, ...offloads, stepAttemptsDefaultCount: 2 },
-  });
+  const limits = {
+    ...swarm.limits,
+    ...eagerCacheLimits,
+    // The ten attempts of a failing undo would leave the cluster idle for minutes.
+    stepAttemptsDefaultCount: 2,
+    // Finished runs move to disk in several parts, while the faults last.
+    offloadEveryMs: 1_000,
+    offloadMaxRows: 8,
+  };
+  return clientSwarm({ ...swarm, limits });
 }
 
 export class WorkflowWorkload {
@@ -38,7 +42,10 @@ export class WorkflowWorkload {
     this.#clients = new ClientProcesses(cluster, random, (db, clock) => {
       // Any fault can take a run from its worker. So only a recorded result must be undone.
       const sender = { clock, mayHaveLost: () => true };
-      return [this.#check.workOnRuns(db, sender), ...this.#check.workOnTasks(db, sender)];
+      return [
+        ...drawCaches(random).map((cache) => this.#check.workOnRuns(db, sender, cache)),
+        ...this.#check.workOnTasks(db, sender),
+      ];
     });
   }
 

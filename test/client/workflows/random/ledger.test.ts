@@ -41,3 +41,27 @@ const programs: Record<string, Program> = {
 for (const [title, program] of Object.entries(programs))
   test(`${title} survives random retries and cancels`, () =>
     playSeeds(12, (seed) => ({ seed, program })));
+
+const failing = { how: "loses the answer", repairs: 1 } as const;
+const map = { is: "map", name: "map", count: 3, concurrency: 2, isKeyed: true } as const;
+const answer = {
+  is: "answer",
+  name: "ask",
+  body: { is: "step", name: "reserve", ms: 30 },
+} as const;
+
+const largerPrograms: Record<string, Program> = {
+  "a map whose items use all their attempts": {
+    ...map,
+    body: { ...pay, fault: failing, attempts: 4, backoffMs: 2_000, usesUuid: true },
+  },
+  "a map of tasks with an alert": alerting({ ...map, body: { ...pay, is: "task" } }),
+  "a run that answers before and after a failure": {
+    is: "sequence",
+    of: [answer, pay, { ...answer, name: "confirm", body: { is: "step", name: "ship" } }],
+  },
+};
+
+for (const [title, program] of Object.entries(largerPrograms))
+  test(`${title} survives random retries and cancels`, () =>
+    playSeeds(6, (seed) => ({ seed, program })));
