@@ -277,7 +277,9 @@ function stackTexts(steps: readonly RunStep[], error: RecordedError | undefined)
   return stacks.map(({ title, stack }) => `${failureText(title, undefined, stack)}\n`);
 }
 
-export function errorText(error: RecordedError | undefined): string | undefined {
+export function errorText(
+  error: Pick<RecordedError, "name" | "message" | "code"> | undefined,
+): string | undefined {
   return error && `${error.code ?? error.name}: ${error.message}`;
 }
 

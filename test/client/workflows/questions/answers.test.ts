@@ -210,7 +210,7 @@ suite("asking a run", () => {
     await w.deploy((ctx) => ctx.answer("pay", () => ctx.step("charge", decline)));
     await w.start();
     const { error, outcome } = await w.ask("pay");
-    assert.ok(error instanceof FatalError);
+    assert.equal(error.constructor, FatalError);
     assert.deepEqual([error.message, outcome, Reflect.get(error, "status")], ["declined", 7, 402]);
     const { result, steps } = await w.after();
     assert.deepEqual(
