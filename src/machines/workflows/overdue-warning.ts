@@ -1,6 +1,6 @@
 /** Explains why a run that has been due for a while makes no progress. */
 import { limits } from "../../base/limits.ts";
-import { labelOfCall } from "../../protocol/workflow-history.ts";
+import { type HistoryEvent, labelOfCall } from "../../protocol/workflow-history.ts";
 import { newerWorkerAdvice } from "../../protocol/workflow-names.ts";
 import { isFinished } from "../../protocol/verbs/workflow-verbs.ts";
 import { CallGraph } from "./retry/call-graph.ts";
@@ -38,6 +38,10 @@ function pendingStop(
   nowMs: number,
 ): string | undefined {
   if (run.cancelRequested) return run.hasTimedOut ? "the timeout" : "the cancel";
+  // The graph of a large map is costly, and most runs have no scope with a timeout.
+  const isTimed = (event: HistoryEvent): boolean =>
+    event.event === "begun" && event.type === "scope" && event.untilMs !== undefined;
+  if (histories.withMaps(run)?.order.events.some(isTimed) === false) return undefined;
   const scope = histories
     .memo(run, "deadlines", () => deadlinesOf(tables, run))
     .find(({ atMs }) => atMs <= nowMs);

@@ -27,6 +27,7 @@ import { RunCallStates } from "./retry/call-states.ts";
 import { dryRun } from "./retry/dry-run.ts";
 import { overdueWarnings } from "./overdue-warning.ts";
 import { failedCallsOf } from "./retry/retry-check.ts";
+import { checkedEvents } from "./recorded-events.ts";
 import { type RunName, noRun } from "./run-errors.ts";
 import { type FoundRuns, cursorOf, findRuns } from "./run-list.ts";
 import { type RunRow, obstacleOf } from "./run-row.ts";
@@ -173,11 +174,12 @@ export class RunReads {
   }
 
   #get(run: RunRow, nowMs: number): ResponseOf<"workflow.get"> {
+    // This may decode the history, which the view then need not request again.
+    const failedCalls = this.#failedCalls(run);
     const view = this.histories.requestView(run);
     const output = requestResult(this.#tables, run);
     const error = this.#error(run);
     const unused = this.#tables.notes.signals(run).filter(({ type }) => type === "signal");
-    const failedCalls = this.#failedCalls(run);
     const rest = {
       signals: unused.map(({ name, atMs }) => ({ name, atMs })),
       ...present({ questions: openQuestions(this.#tables, run) }),
@@ -216,7 +218,8 @@ export class RunReads {
     if (run.state !== "failed" || run.cancelRequested || !hasFeature(tables, "exactRetry"))
       return [];
     const labels = this.histories.memo(run, "failedCalls", () => {
-      const states = RunCallStates.of(tables, run);
+      const outline = this.histories.withMaps(run)?.outline();
+      const states = RunCallStates.of(tables, run, outline && checkedEvents(outline, true));
       return states ? failedCallsOf(tables, states).map((call) => states.graph.labelOf(call)) : [];
     });
     return [...labels];

@@ -205,6 +205,16 @@ test("an item shows the attempts that are only counted, and when the next one is
   assert.equal((await w.row()).failedItems![0]!.attempts, 6);
 });
 
+test("failedCalls has a map that another failure has interrupted, if one of its items has failed", async () => {
+  for (const failures of [["pay bob"], []]) {
+    await using w = await payroll(...failures);
+    const other = (ctx: WorkflowContext) =>
+      ctx.step("other", () => w.pause(1_500).then(failing("no")), { attempts: 1 });
+    await w.run((ctx) => Promise.all([w.map(ctx), other(ctx)]));
+    assert.deepEqual((await w.after("1m")).failedCalls, [...failures.map(() => "pay"), "other"]);
+  }
+});
+
 test("a cancel names the task of an item that it waits for", async () => {
   await using w = await payroll();
   await w.run((ctx) => w.map(ctx, names, (inner) => inner.task("send", "default", "")));

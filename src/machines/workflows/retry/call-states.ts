@@ -19,8 +19,11 @@ export class RunCallStates {
   readonly #ends = new Map<string, RunSignal>();
 
   /** `undefined` if the history cannot be read, or has been dropped. */
-  static of(tables: RunTables, run: RunRow): RunCallStates | undefined {
-    const events = eventsOf(tables, run);
+  static of(
+    tables: RunTables,
+    run: RunRow,
+    events = eventsOf(tables, run),
+  ): RunCallStates | undefined {
     return events && new RunCallStates(tables, run, new CallGraph(events));
   }
 

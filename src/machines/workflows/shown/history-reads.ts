@@ -40,8 +40,8 @@ export class HistoryReads {
 
   /** Has at least the children and tasks of an unfinished run that may be open. */
   delegatedCalls(run: RunRow): ReturnType<typeof callsOf> {
-    const history = run.extension.needsRules3 ? this.#inMemory(run) : undefined;
-    if (history === undefined || history.maps.size === 0) return callsOf(this.#tables, run);
+    const history = this.withMaps(run);
+    if (history === undefined) return callsOf(this.#tables, run);
     return [...history.delegated.values()].map(({ begun, last }) => {
       const { type, name, occurrence, child } = begun;
       const latest = history.holds(last) ? history.callAt(last) : undefined;
@@ -49,12 +49,15 @@ export class HistoryReads {
     });
   }
 
-  #inMemory(run: RunRow): ShownHistory | undefined {
+  /** `undefined` unless the history has a map, and can be decoded without waiting for the disk. */
+  withMaps(run: RunRow): ShownHistory | undefined {
+    if (!run.extension.needsRules3) return undefined;
     const { answer, reads } = this.#tables.sessions.context.answers.collect(() =>
       this.#request(run),
     );
     try {
-      return reads === undefined ? answer() : undefined;
+      const history = reads === undefined ? answer() : undefined;
+      return history?.maps.size === 0 ? undefined : history;
     } catch (error) {
       if (error instanceof TrubaError) return undefined;
       throw error;
