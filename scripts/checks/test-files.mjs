@@ -95,4 +95,5 @@ export const slowUnitFiles = filesOf(`
   simulator/cluster simulator/database simulator/deaths simulator/documents simulator/handlers
   simulator/workflows simulator/workload state/checkpoint-store-crash stored values/cluster values/compaction
   values/derived values/histories wal/crash-points wal/retire
+  client/workflows/list client/workflows/map-views
 `);

@@ -141,13 +141,23 @@ function useChoice({ run: shown, first }: RetryProps) {
     let isWanted = true;
     const load = async (): Promise<void> => {
       if (choice !== undefined) {
+        if (checked?.choice === choice) return undefined;
         const preview = await previewOf(run, choice);
         return isWanted ? setChecked({ choice, preview }) : undefined;
       }
       // The page may still show an earlier failure, whose calls have succeeded since.
       const current = await call("workflow.get", { workflow: run.workflow, id: run.id });
       setRun(current);
-      choose(await firstChoice(current, (each) => previewOf(current, each)));
+      // The dry run of a large run is costly, so the one that has led to the choice is shown.
+      const previews = new Map<string, Preview>();
+      const made = await firstChoice(current, async (each) => {
+        const preview = await previewOf(current, each);
+        previews.set(JSON.stringify(each), preview);
+        return preview;
+      });
+      const preview = previews.get(JSON.stringify(made));
+      if (preview !== undefined) setChecked({ choice: made, preview });
+      return choose(made);
     };
     load().catch((error: unknown) => isWanted && setChecked({ choice, error }));
     return () => void (isWanted = false);

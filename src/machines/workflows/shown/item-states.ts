@@ -39,6 +39,7 @@ function undoStateOf(
 ): ItemState | undefined {
   if (history.callAt(item.lastUndo)?.event === "done" && !history.holds(item.lastUndo))
     return undefined;
+  if (item.undoneCount === item.places.length) return "undone";
   /** The undos that have not succeeded, each with the place of its last event or of its call's. */
   const owed = new Map<string, number>();
   for (const place of item.places) {
@@ -48,7 +49,10 @@ function undoStateOf(
     else if (event.event === "done" && event.hasUndo && history.holds(place))
       owed.set(keyOfCall(undoOfCall(event)), place);
   }
-  if (owed.size === 0) return "undone";
+  if (owed.size === 0) {
+    item.undoneCount = item.places.length;
+    return "undone";
+  }
   const hasFailed = (place: number): boolean =>
     history.callAt(place)?.event === "error" && stands(history, run, place);
   return isFinished(run) || [...owed.values()].some(hasFailed) ? "undoFailed" : "undoing";

@@ -59,10 +59,9 @@ export class RunView {
 
   item(request: RequestOf<"workflow.item">): ResponseOf<"workflow.item"> {
     const map = this.#mapNamed(request);
-    const name = nameOfItem(map.name, request.key);
-    const at = map.items.findLastIndex(
-      (each) => each.name === name || (each.name === request.key && keyOf(each) === request.key),
-    );
+    const { key } = request;
+    const byWholeName = key.startsWith(`${map.name}/`) ? undefined : map.indexByName.get(key);
+    const at = map.indexByName.get(nameOfItem(map.name, key)) ?? byWholeName ?? -1;
     const item = map.items[at];
     if (item === undefined) return {};
     return {

@@ -26,6 +26,7 @@ export interface RecordedMap extends CallName {
   readonly outer: RecordedItem | undefined;
   /** In the order of their first starts. */
   readonly items: RecordedItem[];
+  readonly indexByName: Map<string, number>;
   total: number;
   /** The place of its last event. */
   last: number;
@@ -41,6 +42,8 @@ export interface RecordedItem extends CallName {
   start: number;
   end: number;
   lastUndo: number;
+  /** The number of its `places` when a read last found it undone. Later reads skip that check. */
+  undoneCount: number;
 }
 
 type Owner = RecordedItem | undefined;
@@ -193,8 +196,9 @@ export class ShownHistory {
       start: place,
       end: -1,
       lastUndo: -1,
+      undoneCount: -1,
     };
-    map.items.push(item);
+    map.indexByName.set(name, map.items.push(item) - 1);
     this.#ownerByKey.set(key, item);
   }
 
@@ -214,6 +218,7 @@ export class ShownHistory {
       occurrence,
       outer,
       items: [],
+      indexByName: new Map<string, number>(),
       total: 0,
       last: place,
       stop: -1,
