@@ -7,6 +7,11 @@ export function stateText(state: string): string {
   return state.replace(/[A-Z]/g, (letter) => ` ${letter.toLowerCase()}`);
 }
 
+/** How the names of the calls in a map begin. They lack its suffix, such as `#2`. */
+export function itemPrefixOf({ name }: { readonly name: string }): string {
+  return `${name.replace(/#\d+$/, "")}/`;
+}
+
 /** The states that some item has, each with its count. */
 export function countsByState(counts: ItemCounts): [ItemState | "notStarted", number][] {
   const started = itemStates.map((state): [ItemState, number] => [state, counts[state] ?? 0]);

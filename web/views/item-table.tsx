@@ -33,7 +33,11 @@ export function ItemTable(props: { label: string; of: NamedMap; items: readonly 
       ),
     },
     { title: "State", cell: ({ state }) => <State state={state} /> },
-    { title: "Last call", class: "minor", cell: ({ name, call }) => call?.replace(`${name}/`, "") },
+    {
+      title: "Last call",
+      class: "number minor",
+      cell: ({ name, call }) => call?.replace(`${name}/`, ""),
+    },
     { title: "Attempts", class: "number minor", cell: ({ attempts }) => attempts || undefined },
     {
       title: "Started",

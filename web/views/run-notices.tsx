@@ -1,4 +1,5 @@
 /** What an operator must know about a run, and can do about it. */
+import { itemPrefixOf } from "../../src/protocol/map-texts.ts";
 import { cancelRemedy } from "../../src/protocol/nested-steps.ts";
 import { type NamedRun, isSameRun } from "../../src/protocol/retry-preview.ts";
 import { useFeature } from "../node-context.ts";
@@ -71,7 +72,7 @@ function FailedParent({ run, parent }: { run: NamedRun; parent: NamedRun }) {
   // The steps leave out the children within a map, whose ids contain its name.
   const own = value?.steps?.findLast(({ type, name, child }) =>
     type === "map"
-      ? run.id.includes(`}${name.replace(/#\d+$/, "")}/`)
+      ? run.id.includes(`}${itemPrefixOf({ name })}`)
       : child !== undefined && isSameRun(child, run),
   );
   const isNeeded = own?.state === "failed" || own?.state === "waiting";

@@ -43,7 +43,11 @@ export function Timeline({ run, steps }: { run: RunDetails; steps: RunDetails["s
               <b>{name}</b> <small>{type}</small> {child && <RunLink run={child} />}
               {queue !== undefined && <a href={href(["queues", queue])}>{queue}</a>}
             </span>
-            <State state={state} />
+            <State
+              state={
+                type === "map" && state === "waiting" && run.state === "running" ? "running" : state
+              }
+            />
             <span class="track" aria-hidden="true">
               <span
                 class={state}

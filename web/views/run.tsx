@@ -1,4 +1,6 @@
 /** One run of a workflow: what it waits for, a timeline of its steps, its input and its result. */
+import { itemPrefixOf } from "../../src/protocol/map-texts.ts";
+import type { RunningStep } from "../../src/protocol/results/workflow-results.ts";
 import { isAwaited, obstacleTexts } from "../../src/protocol/nested-steps.ts";
 import { type RunStep, isFinished, isOpenRun } from "../../src/protocol/verbs/workflow-verbs.ts";
 import { href } from "../address.ts";
@@ -58,6 +60,7 @@ export function Run({ workflow, id }: { workflow: string; id: string }) {
 
 function Details({ run }: { run: RunDetails }) {
   const { error, parent, input, output, signals, endedAtMs, deadlineAtMs } = run;
+  const hasFailedMap = run.steps?.some(({ type, state }) => type === "map" && state === "failed");
   const isCancelWaiting = (run.cancelWaitsFor ?? []).length > 0;
   const unused = signals.map(({ name }) => name).join(", ");
   return (
@@ -65,7 +68,7 @@ function Details({ run }: { run: RunDetails }) {
       <RunNotices run={run} />
       {error?.stack !== undefined && (
         <Card>
-          <StackTrace stack={error.stack} isOpen />
+          <StackTrace stack={error.stack} isOpen={!hasFailedMap} />
         </Card>
       )}
       {isCancelWaiting && (
@@ -149,7 +152,7 @@ function Waits({ run }: { run: RunDetails }) {
     return <>{run.dueAtMs === undefined ? "a running step" : "a worker"}</>;
   return (
     <>
-      {runningSteps.map(({ name, attempt, startedAtMs }) => (
+      {withOnePerMap(runningSteps, waits).map(({ name, attempt, startedAtMs }) => (
         <div>
           the running step <b>{name}</b>: attempt {attempt}, started <Time ms={startedAtMs} />
         </div>
@@ -159,6 +162,14 @@ function Waits({ run }: { run: RunDetails }) {
       ))}
     </>
   );
+}
+
+/** The running steps of a map change with every poll, and would push its row off the screen. */
+function withOnePerMap(running: readonly RunningStep[], waits: readonly RunStep[]): RunningStep[] {
+  const maps = running.map((step) =>
+    waits.find((wait) => step.name.startsWith(itemPrefixOf(wait)) && wait.type === "map"),
+  );
+  return running.filter((_, at) => maps[at] === undefined || maps.indexOf(maps[at]) === at);
 }
 
 function Wait({ step: { type, name, attempts, untilMs, child, queue } }: { step: RunStep }) {

@@ -19,6 +19,7 @@ import { quotedWord } from "./words.ts";
 
 /** Values in a table are truncated to this length. */
 const cellMaxLength = 80;
+const valueMaxLength = 400;
 
 /** How the reader types what a text advises. */
 export interface Dialect {
@@ -67,8 +68,8 @@ export function runDetailsText(
     ["parent", parent && runText(parent)],
     ["started at", momentText(run.createdAtMs)],
     ["ended at", timeText(run.endedAtMs)],
-    ["input", run.input],
-    ["output", run.output],
+    ["input", valueText(run.input, steps)],
+    ["output", valueText(run.output, steps)],
     ...run.signals.map(({ name, atMs }): Pair => [
       "unused signal",
       `${name}, sent at ${momentText(atMs)}`,
@@ -204,6 +205,17 @@ function remedyPairs(run: ResponseOf<"workflow.get">, graceOption: string): Pair
     ]),
     ...Array.from(new Set(remedies), (remedy): Pair => ["hint", remedy]),
   ];
+}
+
+/** The input and the result of a run with a map tend to list all its items. */
+function valueText(json: string | undefined, steps: readonly RunStep[]): string | undefined {
+  if (
+    json === undefined ||
+    json.length <= valueMaxLength ||
+    !steps.some(({ type }) => type === "map")
+  )
+    return json;
+  return `${json.slice(0, valueMaxLength)}…; truba workflow get --json has all of it`;
 }
 
 function listed(names: readonly string[], note = ""): string | undefined {

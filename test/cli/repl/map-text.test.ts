@@ -16,7 +16,7 @@ test("a map prints its progress and first failures, with the command that lists 
       ctx.step("transfer", at < 10 ? () => "paid" : failing("frozen"), { attempts: 1 }),
     ),
   );
-  await assert.rejects(runs.result((await runs.start(0, { id: "r" })).id));
+  await assert.rejects(runs.result((await runs.start("x".repeat(1_000), { id: "r" })).id));
   const sender = await connectSender({ address: node.address, tls: false }, "test");
   t.after(() => sender.close());
   const repl = new LineRunner(sender, { isTerminal: false, hasColors: false });
@@ -28,6 +28,7 @@ test("a map prints its progress and first failures, with the command that lists 
   const text = await printed("workflow get w r");
   assert.match(text, /^map pay all: 30 items, 10 done, 20 failed$/m);
   assert.equal(text.match(failures)?.length, 5);
+  assert.match(text, /^input +"x{399}…/m);
   const advised = /^and 15 more failed: (.*)$/m.exec(text)?.[1];
   assert.equal((await printed(advised)).match(failures)?.length, 20);
   assert.match(

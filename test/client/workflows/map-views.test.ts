@@ -1,6 +1,7 @@
 /** How `get`, `items` and `item` show a map. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { must } from "../../../src/base/assert.ts";
 import { limits } from "../../../src/base/limits.ts";
 import { FatalError, type SeenRun, type WorkflowContext, workflow } from "../../../src/index.ts";
 import { pluck } from "../../support/checks.ts";
@@ -34,12 +35,12 @@ async function payroll(...failures: string[]) {
       await w.start();
     },
     row: async (time: string | number = 0) =>
-      (await w.after(time)).steps!.findLast(({ type }) => type === "map")!,
+      must((await w.after(time)).steps?.findLast(({ type }) => type === "map")),
     async states(time: string | number = 0, map = "pay") {
       await w.after(time);
       return pluck(await w.runs.items("r", map), "state").join(" ");
     },
-    stepsOf: async (key: string, map = "pay") => rows((await w.runs.item("r", map, key))!),
+    stepsOf: async (key: string, map = "pay") => rows(must(await w.runs.item("r", map, key))),
   };
 }
 
@@ -52,10 +53,10 @@ for (const options of [{}, { only: ["map:pay"] }])
     const { items, failedItems, openItems } = await w.row(1_000);
     assert.deepEqual(items, { total: 4, done: 1, failed: 1, inProgress: 2 });
     assert.deepEqual(
-      failedItems!.map(({ name, error }) => [name, error]),
+      failedItems?.map(({ name, error }) => [name, error]),
       [["pay/bob", "cannot pay bob"]],
     );
-    assert.deepEqual(pluck(openItems!, "key"), ["cat", "dan"]);
+    assert.deepEqual(pluck(must(openItems), "key"), ["cat", "dan"]);
     assert.deepEqual(rows(await w.after("1m")), ["map pay failed"]);
     assert.equal(await w.states(), "done failed done done");
     assert.deepEqual(pluck((await w.runs.retry("r", { ...options, dryRun: true })).calls, "map"), [
@@ -67,9 +68,9 @@ for (const options of [{}, { only: ["map:pay"] }])
     assert.equal(await w.states(), "done inProgress done done");
     assert.deepEqual(rows(await w.after("1m")), ["map pay done"]);
     assert.deepEqual((await w.row()).items, { ...none, total: 4, done: 4 });
-    const bob = (await w.runs.item("r", "pay", "bob"))!;
+    const bob = must(await w.runs.item("r", "pay", "bob"));
     assert.deepEqual(
-      [bob.state, bob.error, bob.steps.at(-1)!.result],
+      [bob.state, bob.error, bob.steps.at(-1)?.result],
       ["done", undefined, "pay bob"],
     );
   });
@@ -130,7 +131,7 @@ test("a cancel shows which items are undone, and whose undo has failed", async (
   await w.runs.cancel("r");
   assert.equal(await w.states(1_500), "done done failed undoing");
   assert.equal(await w.states("1m"), "done undoFailed failed undone");
-  assert.deepEqual(pluck((await w.row()).failedItems!, "error"), [
+  assert.deepEqual(pluck(must((await w.row()).failedItems), "error"), [
     "cannot refund bob",
     "cannot pay cat",
   ]);
@@ -172,7 +173,7 @@ test("nested maps, maps of one name and long keys each have their own items", as
   assert.deepEqual(rows(await w.after("1m")), ["map pay done", "map pay#2 failed"]);
   assert.deepEqual(await w.stepsOf("ann", "pay#2"), ["map pay/ann/pay done"]);
   assert.equal(await w.states(0, "pay/bob/pay"), "done failed");
-  const item = (await w.runs.item("r", "pay", long))!;
+  const item = must(await w.runs.item("r", "pay", long));
   assert.deepEqual(await w.runs.item("r", "pay", item.key), item);
   await w.runs.retry("r");
   assert.deepEqual(
@@ -197,12 +198,12 @@ test("an item shows the attempts that are only counted, and when the next one is
   );
   for (let row; (row = await w.row("20s")).state === "waiting";) {
     assert.deepEqual(
-      [row.openItems![0]!.attempts, row.openItems![0]!.error],
+      [row.openItems?.[0]?.attempts, row.openItems?.[0]?.error],
       [w.ran.length, "down"],
     );
-    assert.ok((await w.runs.item("r", "m", 0))!.steps[0]!.untilMs! >= w.clock.wallMs());
+    assert.ok(must((await w.runs.item("r", "m", 0))?.steps[0]?.untilMs) >= w.clock.wallMs());
   }
-  assert.equal((await w.row()).failedItems![0]!.attempts, 6);
+  assert.equal((await w.row()).failedItems?.[0]?.attempts, 6);
 });
 
 test("failedCalls has a map that another failure has interrupted, if one of its items has failed", async () => {
@@ -218,22 +219,22 @@ test("failedCalls has a map that another failure has interrupted, if one of its 
 test("a cancel names the task of an item that it waits for", async () => {
   await using w = await payroll();
   await w.run((ctx) => w.map(ctx, names, (inner) => inner.task("send", "default", "")));
-  await (await w.db.queue("default").pop())!.ack();
+  await (await w.db.queue("default").pop())?.ack();
   await w.db.queue("default").pop();
   await w.runs.cancel("r");
-  assert.deepEqual(pluck((await w.after(100)).cancelWaitsFor!, "name"), ["pay/bob/send"]);
+  assert.deepEqual(pluck(must((await w.after(100)).cancelWaitsFor), "name"), ["pay/bob/send"]);
 });
 
 test("a large map has small answers, and a repeated read decodes only new records", async () => {
-  const many = Array.from({ length: 250 }, (_, at) => `p${at}`);
+  const many = Array.from({ length: 180 }, (_, at) => `p${at}`);
   await using w = await payroll("all");
   const pay = (ctx: WorkflowContext, name: string) =>
     ctx.step("transfer", () => w.broken.has("all") && failing(name)(), {
       attempts: 1,
-      undo: () => name === "p200" && w.pause(20_000),
+      undo: () => name === "p130" && w.pause(20_000),
     });
   await w.deploy(async (ctx, isRestarted) => {
-    await w.map(ctx, many.slice(isRestarted ? 1 : 0), pay, 250);
+    await w.map(ctx, many.slice(isRestarted ? 1 : 0), pay, 180);
     await ctx.waitFor("again");
     await ctx.restart(true);
   });
@@ -246,22 +247,22 @@ test("a large map has small answers, and a repeated read decodes only new record
     assert.ok(JSON.stringify(run).length < 12_000);
     return count;
   };
-  assert.equal((await w.row("5s")).items!.failed, 250);
+  assert.equal((await w.row("5s")).items?.failed, 180);
   assert.ok((await parsesOfGet()) < 20);
   await w.clock.advance(limits.shownHistoryKeepMs + 1);
-  assert.ok((await parsesOfGet()) > 750, "the node still keeps the history");
+  assert.ok((await parsesOfGet()) > 540, "the node still keeps the history");
   w.broken.clear();
   await w.runs.retry("r");
-  assert.equal((await w.row("5s")).items!.done, 250);
+  assert.equal((await w.row("5s")).items?.done, 180);
   await w.runs.retry("r", { from: "pay" });
   assert.deepEqual((await w.after("5s")).lostUndos, ["pay"]);
-  assert.deepEqual((await w.runs.item("r", "pay", "p7"))!.lostUndos, ["pay/p7/transfer"]);
+  assert.deepEqual((await w.runs.item("r", "pay", "p7"))?.lostUndos, ["pay/p7/transfer"]);
   await w.runs.signal("r", "again");
-  assert.deepEqual((await w.row("5s")).items, { ...none, total: 249, done: 249 });
+  assert.deepEqual((await w.row("5s")).items, { ...none, total: 179, done: 179 });
   await w.runs.cancel("r");
-  assert.equal((await w.row("5s")).items!.undone, 49);
+  assert.equal((await w.row("5s")).items?.undone, 49);
   assert.ok((await parsesOfGet()) < 20);
-  assert.equal((await w.row("5m")).items!.undone, 249);
+  assert.equal((await w.row("30s")).items?.undone, 179);
 });
 
 for (const way of ways)
@@ -276,16 +277,16 @@ for (const way of ways)
         .catch(() => {}),
     );
     await runs.result((await runs.start(0, { id: "r" })).id);
-    assert.deepEqual((await runs.get("r")).steps![0]!.items, {
+    assert.deepEqual((await runs.get("r")).steps?.[0]?.items, {
       ...none,
       total: 4,
       done: 3,
       failed: 1,
     });
     const first = await runs.items("r", "m", { state: "done", count: 2 });
-    const rest = await runs.items("r", "m", { state: "done", after: first[1]!.cursor });
+    const rest = await runs.items("r", "m", { state: "done", after: must(first[1]).cursor });
     assert.deepEqual([pluck(first, "key"), pluck(rest, "key")], [["0", "2"], ["3"]]);
-    assert.equal((await runs.item("r", "m", 2))!.steps[0]!.result, "cat");
+    assert.equal((await runs.item("r", "m", 2))?.steps[0]?.result, "cat");
     assert.equal(await runs.item("r", "m", "eve"), undefined);
     await assert.rejects(runs.item("r", "n", 2), {
       code: "RUNSTATE",

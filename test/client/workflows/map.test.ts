@@ -123,7 +123,7 @@ test("an item's attempts keep their count and back-off over deploys, without a r
     assert.ok(w.ran.length <= Math.min(6, count + 1));
   }
   assert.deepEqual(w.ran, [1, 2, 3, 4, 5, 6]);
-  const { steps } = (await w.runs.item("r", "m", 0))!;
+  const { steps } = must(await w.runs.item("r", "m", 0));
   assert.equal(steps.find(({ name }) => name === "m/0/call")?.errors.length, 2);
   await w.runs.retry("r");
   await w.after("1h");
