@@ -212,8 +212,13 @@ export class Scope {
   readonly call: Call | undefined;
   /** This scope and those around it, from the inside out. */
   readonly path: readonly Scope[];
-  /** The calls made in it or in an inner scope, open or not. Empty for the run. */
-  readonly calls: Call[] = [];
+  /**
+   * The open calls in it or in an inner scope, and the children that have failed. Finished
+   * calls would be most of a large map's memory. Empty for the run.
+   */
+  readonly calls = new Set<Call>();
+  /** Counts the finished ones too. */
+  callsCount = 0;
   /** The innermost item of a map in its path. */
   readonly item: Scope | undefined;
   /** For an item: see `running-map.ts`. */
@@ -399,7 +404,10 @@ export class CallTree {
     this.index.add(call);
     this.fresh.push(call);
     if (ask.type === "scope") this.#openScopesCount++;
-    for (const each of scope.path) if (each !== this.root) each.calls.push(call);
+    for (const each of scope.path) {
+      if (each !== this.root) each.calls.add(call);
+      each.callsCount++;
+    }
     this.count++;
     this.onAdd?.(call, ask);
     return call;
@@ -444,6 +452,8 @@ export class CallTree {
   close(call: Call): void {
     call.close();
     this.#open.delete(call.key);
+    if (!this.failedChildren.has(call as Call<ChildAsk>))
+      for (const { calls } of call.scope.path) calls.delete(call);
     this.index.delete(call);
     if (call.type === "scope") this.#openScopesCount--;
   }
@@ -451,7 +461,7 @@ export class CallTree {
   /** The open calls of a scope, and of the scopes in it. */
   within(scope: Scope): Call[] {
     if (scope === this.root) return [...this.open.values()];
-    return scope.calls.filter((call) => this.open.get(call.key) === call);
+    return [...scope.calls].filter((call) => this.open.get(call.key) === call);
   }
 
   #nextOccurrence(ask: Ask): number {

@@ -60,6 +60,11 @@ export class Failures {
     return this.#ofRun.hasAny;
   }
 
+  /** The number of errors that the code has received. */
+  get count(): number {
+    return this.#byError.size;
+  }
+
   /** Whether the code of the run, or of an item, has received more than one error. */
   hasSeveral(scope = this.#calls.root): boolean {
     return this.#receivedIn(scope).errorsCount > 1;
@@ -71,7 +76,7 @@ export class Failures {
       if (!this.#byError.has(error)) received.errorsCount++;
       this.#byError.set(error, failure);
     }
-    received.all.push({ failure, callsCount: itemOf(scope)?.calls.length ?? this.#calls.count });
+    received.all.push({ failure, callsCount: itemOf(scope)?.callsCount ?? this.#calls.count });
   }
 
   noteRollback(scope: Scope): void {
@@ -114,7 +119,7 @@ export class Failures {
 
   #skipsOfItems(map: Scope): number[] {
     return [...(this.#ofItems.get(map) ?? [])].flatMap(([item, received]) => {
-      const skips = received.planRetry(received.end?.origin, item.calls.length)?.skips ?? [];
+      const skips = received.planRetry(received.end?.origin, item.callsCount)?.skips ?? [];
       // Without a failed call, the item's own code has thrown, which a deploy may have corrected.
       const isRepeated = received.end !== undefined && (skips.length > 0 || !received.hasAny);
       return isRepeated ? [...skips, ...must(item.call).places.slice(-1)] : skips;

@@ -518,10 +518,10 @@ export class Replay implements ContextHost {
   }
 
   #reject(call: Call, error: Error): void {
+    if (call.type === "child") this.calls.failedChildren.add(call);
     this.calls.close(call);
     this.undos.failed(call, error);
     this.failures.add(call.scope, { call, places: call.places, isFinal: false }, error);
-    if (call.type === "child") this.calls.failedChildren.add(call);
     if (call.type === "undo" || !this.scopes.isCodeOver) call.reject(error);
   }
 

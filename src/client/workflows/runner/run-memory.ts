@@ -15,8 +15,8 @@ interface MemoryHost extends Pick<ReplayParts, "definition" | "code"> {
   readonly keeper: SessionKeeper;
 }
 
-/** Measured heap sizes. A byte counts as a record, as an event, and as a value of the code. */
-const weights = { run: 16_384, record: 600, call: 600, openCall: 2_000, byte: 3 };
+/** Approximate heap sizes. A byte counts as a record, as an event, and as a value of the code. */
+const weights = { run: 16_384, record: 450, openCall: 2_000, keptCall: 4_000, byte: 3 };
 
 export class RunMemory {
   readonly replay: Replay;
@@ -60,10 +60,11 @@ export class RunMemory {
 
   /** An estimate. It cannot include what the code builds from its values. */
   get heapBytes(): number {
-    const { calls } = this.replay;
+    const { calls, undos, failures } = this.replay;
     const history = this.records.length * weights.record + this.#bytes * weights.byte;
-    const ofCalls = calls.count * weights.call + calls.open.size * weights.openCall;
-    return weights.run + ofCalls + history * (this.#retried === undefined ? 1 : 1.5);
+    const keptCount = undos.stack.length + failures.count;
+    const ofCalls = keptCount * weights.keptCall + calls.open.size * weights.openCall;
+    return weights.run + ofCalls + history * (this.#retried === undefined ? 1 : 2);
   }
 
   /** Only a run that has been retried needs it. */

@@ -187,7 +187,7 @@ export class Scopes {
       .within(scope)
       .filter((call) => (isCancel ? call.type !== "undo" : scope.ends(call)));
     // A map may have thousands of failed children, and ends a scope for each item.
-    if (scope.call && !scope.calls.some((call) => failedChildren.has(call as Call<ChildAsk>)))
+    if (scope.call && ![...scope.calls].some((call) => failedChildren.has(call as Call<ChildAsk>)))
       return open;
     const undoesAll = isCancel || (scope.state !== "open" && !scope.hasReturned);
     const isRolledBack = (child: Call): boolean =>
