@@ -66,6 +66,7 @@ suite("finished runs on disk", () => {
     await world.restart();
     await world.clock.drive(assertOrders(libraryOf(world)));
     assert.ok(world.status.misses >= 16);
+    const beforeMs = world.clock.monotonicMs();
     const page = await world.call("workflow.events", {
       workflow: "order",
       id: "a",
@@ -74,6 +75,7 @@ suite("finished runs on disk", () => {
       waitMs: 60_000,
     });
     assert.deepEqual([page.events.map(({ number }) => number), page.more], [[2, 3], true]);
+    assert.equal(world.clock.monotonicMs(), beforeMs, "a page from disk ends the wait");
     const backup = await world.clock.drive(bytesOf(world.node.backups.stream()));
     await using split = await sampleWorld(await restored(backup, { partitions: 4 }));
     await assertOrders(split.db);

@@ -155,7 +155,9 @@ class Sample {
     await this.#world.call("workflow.turn", { ...removed, seen: 0, next: "done", output });
     await this.#world.call("workflow.remove", parent);
     const held = await started({ ...parent, input: "1" });
-    const heldChild = await started({ ...child, parent: held.session });
+    // The first children move to disk at once, and the others are still in the queue for that.
+    const input = JSON.stringify(" ".repeat(this.runs.length < 6 ? 70_000 : 0));
+    const heldChild = await started({ ...child, input, parent: held.session });
     await this.#world.call("workflow.turn", { ...heldChild, seen: 0, next: "done", data: "2" });
     await this.#write("workflow.signal", { ...parent, name: "go" });
     await this.#write("workflow.ask", { ...parent, name: "add", timeoutMs: 9e9, waitMs: 0 });
