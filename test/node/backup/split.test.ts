@@ -164,6 +164,8 @@ class Sample {
     const data = '{"name":"Error","message":"declined"}';
     const task = { queue: must(this.queues.at(-1)), payload: Buffer.of(7), call: "ask" };
     await this.#write("workflow.pushtask", { ...task, session: held.session, restarts: 0 });
+    const part = { session: held.session, epoch: held.epoch, index: 0, data: Buffer.of(7) };
+    await this.#world.call("workflow.carry", part);
     await this.#world.call("workflow.turn", { ...held, seen: 3, next, data, output });
     const receipt = { receipt: parent.id, slot: randomBelow(this.#random, 16_384), untilMs: 9e12 };
     await this.#write("workflow.receipt", receipt);
