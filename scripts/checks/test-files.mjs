@@ -76,7 +76,7 @@ export const slowUnitFiles = filesOf(`
   client/lost-partition client/queues/failures client/queues/keys client/queues/tasks
   client/queues/workers client/reclaim client/reconnect client/resp/routing
   client/sessions/session-signals client/workflows/inferred-types client/workflows/spread
-  client/workflows/history-limits client/workflows/map-limits
+  client/workflows/history-limits client/workflows/map-limits client/workflows/cache/long-histories
   client/workflows/versions client/workflows/ways cluster/full-majority cluster/last-copy
   cluster/member-changes cluster/old-copy cluster/spread cluster/stuck-replicas cluster/upgrade
   delivery/attempts docs-api documents/departures documents/documents-crash

@@ -5,7 +5,11 @@ import { fullPressure, pressureFlags, pressureOperation } from "../../../src/mac
 import { checkedRuns, emitOperation } from "../../../src/machines/workflows/output-operation.ts";
 import { disconnected } from "../../../src/partition/own-operations.ts";
 import type { RequestOf } from "../../../src/protocol/verbs/requests.ts";
-import { kindOfWorkflow, takenKind } from "../../../src/protocol/workflow-names.ts";
+import {
+  kindOfWorkflow,
+  takenKind,
+  takenKindWithTails,
+} from "../../../src/protocol/workflow-names.ts";
 import { pop } from "./queue-scenes.ts";
 import { type Scene, type SceneLog, hourMs, large, traceparent } from "./scene-log.ts";
 
@@ -70,6 +74,15 @@ export const runScenes: Readonly<Record<string, Scene>> = {
     log.call("session.take", { kinds: [takenKind(workflow, 1)] });
     log.call("workflow.turn", { ...take(log, "r", takenKind(workflow, 1, true)), next: "restart" });
     take(log, "r");
+  },
+  "a long history that is taken by its tail"(log) {
+    log.needLevel(4);
+    const records = Array.from({ length: 40 }, (_, at) => event("step", `pay ${at}`));
+    log.call("workflow.turn", { ...begin(log, "r"), records, next: "release" });
+    log.call("workflow.turn", {
+      ...take(log, "r", takenKindWithTails(workflow, 1)),
+      next: "restart",
+    });
   },
   "failed runs that expire"(log) {
     log.needLevel(4);

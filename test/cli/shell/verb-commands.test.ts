@@ -37,6 +37,7 @@ describe("shell commands for verbs", () => {
         "queue.deaths",
         "queue.report",
         "session.reclaim",
+        "workflow.records",
         "workflow.turn",
         "workflow.carry",
         "workflow.emit",

@@ -149,7 +149,7 @@ export class HistoryWriter {
     if (replay.values.watchesLength || !this.space.hasBecomeLong) return;
     caller.logger.warn(
       { recordsCount: turns.records.length, bytes: turns.bytes },
-      `the history of ${of} is half full, and each wake replays all of it; use ctx.isLong and ctx.restart in long loops`,
+      `the history of ${of} is half full; use ctx.isLong and ctx.restart in long loops`,
     );
   }
 

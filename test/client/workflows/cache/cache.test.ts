@@ -134,7 +134,7 @@ suite("a worker's cache", () => {
     await w.start();
     await w.db.queue(narrow).pop();
     const call = t.mock.method(LocalChannel.prototype, "call");
-    for (const grace of ["9s", "8s", "7s"]) {
+    for (const grace of ["9s", "8s", "7s"] as const) {
       await w.runs.cancel("r", { grace });
       assert.equal((await w.after()).state, "waiting");
     }
