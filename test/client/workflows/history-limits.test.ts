@@ -90,7 +90,7 @@ suite("other calls at the limit", () => {
       withLimits({ historyRecordsMaxCount: 16 }, async () => {
         await using w = await workshop();
         const code: WorkflowFunction = async (ctx) => {
-          for (const _ of numbers(16)) await call(ctx);
+          for (const _ of numbers(16)) w.ran.push(await call(ctx));
         };
         await w.deploy(code);
         await w.start();

@@ -28,11 +28,8 @@ export function recordedError(thrown: unknown): RecordedError {
 }
 
 /** For a history that is short of space. It keeps what code is likely to test. */
-export function shortError({ stack: _, traitsJson, ...error }: RecordedError): RecordedError {
-  const short = (text: string): string => {
-    const start = truncated(text, limits.historyShortErrorBytes);
-    return start === text ? text : `${start}…`;
-  };
+export function shortError(whole: RecordedError): RecordedError {
+  const { stack: _, traitsJson, ...error } = whole;
   const keepsTraits = (traitsJson?.length ?? 0) <= 2 * limits.historyShortErrorBytes;
   return {
     ...error,
@@ -57,4 +54,9 @@ export function thrownError(
 /** Whether the workflow's code has made this FatalError itself, and not received it from a call. */
 export function isOwnFatalError(error: unknown): boolean {
   return error instanceof FatalError && !(fromRecord in error);
+}
+
+function short(text: string): string {
+  const start = truncated(text, limits.historyShortErrorBytes);
+  return start === text ? text : `${start}…`;
 }
