@@ -128,8 +128,8 @@ suite("finished runs on disk", () => {
     const tree = workflow("tree");
     const runs = libraryOf(world).workflows(tree);
     runs.work({ onError() {} }, async (ctx, depth: number) => {
-      if (depth === 2) return void (await ctx.step("pay", () => textOf("step", "leaf")));
-      await ctx.child("inner", tree, depth + 1);
+      if (depth === 2) await ctx.step("pay", () => textOf("step", "leaf"));
+      else await ctx.child("inner", tree, depth + 1);
       if (depth === 0) throw new FatalError("wrong");
     });
     await world.clock.drive(runs.start(0, { id: "r" }));

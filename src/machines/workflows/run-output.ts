@@ -45,9 +45,9 @@ export class RunOutput {
   readonly #level: () => number;
   readonly #answers: AnswerValues;
 
-  constructor(state: State, workflows: WorkflowRows, { level, answers }: MachineContext) {
-    this.#level = level;
-    this.#answers = answers;
+  constructor(state: State, workflows: WorkflowRows, context: MachineContext) {
+    this.#level = () => context.level();
+    this.#answers = context.answers;
     this.#events = new OutputRows(state, outputReferences.id);
     this.#commits = new OutputRows(state, commitsTableId);
     this.#bases = new OutputBases(state);

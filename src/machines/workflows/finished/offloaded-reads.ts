@@ -8,7 +8,7 @@ import { type RunTables, sessionOf } from "../run-tables.ts";
 import { recordsOfPart } from "./offloaded-rows.ts";
 
 /** Call it within `AnswerValues.whenRead`. It reads no table. */
-type Requested<Value> = () => Value;
+type Requested<Result> = () => Result;
 
 /** The records from the index `from` on. */
 export function requestRecords(
