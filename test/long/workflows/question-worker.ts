@@ -15,13 +15,12 @@ function onError(error: unknown, run: unknown): void {
 db.workflows(truba.workflow("desk", { silence: "5s" })).work(
   { onError },
   async (ctx, count: number) => {
-    do
+    for (let left = 25; left > 0; left--)
       await ctx.answer("ticket", async (guest: string) => {
         const ticket = `${++count} ${guest}`;
         await ctx.atomic("print", (group) => group.queue("tickets").push(ticket));
         return ticket;
       });
-    while (count % 25 !== 0);
     return ctx.restart(count);
   },
 );

@@ -9,6 +9,8 @@ import { failing, undoable } from "../workshop.ts";
 import { counter } from "./counter.ts";
 
 const once = { requestId: "q" };
+const declined = () =>
+  Promise.reject(Object.assign(new FatalError("declined"), { status: 402, code: 7 }));
 
 suite("asking a run", () => {
   test("questions are answered in order, across restarts and in the turn of the end", async () => {
@@ -205,9 +207,7 @@ suite("asking a run", () => {
 
   test("an error reaches the caller with its class and members, and the run goes on", async () => {
     await using w = await counter();
-    const decline = () =>
-      Promise.reject(Object.assign(new FatalError("declined"), { status: 402, code: 7 }));
-    await w.deploy((ctx) => ctx.answer("pay", () => ctx.step("charge", decline)));
+    await w.deploy((ctx) => ctx.answer("pay", () => ctx.step("charge", declined)));
     await w.start();
     const { error, outcome } = await w.ask("pay");
     assert.equal(error.constructor, FatalError);
@@ -247,7 +247,7 @@ suite("asking a run", () => {
     }
     assert.equal((await w.ask("pad", 2)).outcome, "xx");
     assert.throws(
-      () => workflow("w", { questions: { pad: z.number() as object } }),
+      () => workflow("w", { questions: { pad: z.number() as never } }),
       /must be \{ question, answer \}/,
     );
   });
@@ -354,7 +354,7 @@ suite("a retry of a run that answers", () => {
       await using w = await counter();
       let isBroken = true;
       await w.deploy((run) =>
-        run.map("seats", [..."abc"], { key: String, concurrency: 2 }, async (ctx, seat) => {
+        run.map("seats", "abc".split(""), { key: String, concurrency: 2 }, async (ctx, seat) => {
           let guest = "";
           await ctx.answer("book", (name: string) => ((guest = name), seat));
           const print = () =>
@@ -365,7 +365,7 @@ suite("a retry of a run that answers", () => {
       await w.start();
       const outcomes = [];
       for (const guest of "123") outcomes.push((await w.ask("book", guest)).outcome);
-      assert.deepEqual(outcomes, [..."abc"]);
+      assert.deepEqual(outcomes, "abc".split(""));
       await assert.rejects(w.runs.retry("r", { from: "seats/a" }), refused);
       isBroken = false;
       await w.runs.retry("r", how);

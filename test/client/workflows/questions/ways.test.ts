@@ -27,7 +27,7 @@ suite("questions", () => {
       const runs = db.workflows("w".repeat(40));
       const id = "{é 7}".padEnd(199, "x");
       await runs.start(null, { id });
-      const letters = [..."aé\n z"];
+      const letters = "aé\n z".split("");
       const padded = Promise.all(letters.map((letter) => runs.ask(id, "pad", letter)));
       await using _worker = runs.work(serve);
       assert.ok((await padded).every((text, at) => text === letters[at]?.repeat(200_000)));
@@ -55,7 +55,7 @@ suite("questions", () => {
     const clock = new VirtualClock();
     await using db = await open({ memory: true, clock, maxMemory: "16MiB", logger: silentLogger });
     const runs = db.workflows("w");
-    const ids = [..."abcdefgh"];
+    const ids = "abcdefgh".split("");
     for (const id of ids) await runs.start(null, { id });
     runs.work(serve);
     const first = () => runs.ask("a", "count", 0, { requestId: "q" });
@@ -73,7 +73,7 @@ suite("questions", () => {
   });
 
   test("answered, taken and pending questions go on after a restore into more partitions", async () => {
-    const ids = [..."abc"];
+    const ids = "abc".split("");
     const askAll = ({ db }: typeof before) =>
       ids.flatMap((id) =>
         ["count", "hold", "count"].map((name, at) =>
