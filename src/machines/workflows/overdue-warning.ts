@@ -39,13 +39,15 @@ function pendingStop(
 ): string | undefined {
   if (run.cancelRequested) return run.hasTimedOut ? "the timeout" : "the cancel";
   // The graph of a large map is costly, and most runs have no scope with a timeout.
-  const isTimed = (event: HistoryEvent): boolean =>
-    event.event === "begun" && event.type === "scope" && event.untilMs !== undefined;
-  if (histories.withMaps(run)?.order.events.some(isTimed) === false) return undefined;
+  if (histories.withMaps(run)?.order.events.some(beginsTimedScope) === false) return undefined;
   const scope = histories
     .memo(run, "deadlines", () => deadlinesOf(tables, run))
     .find(({ atMs }) => atMs <= nowMs);
   return scope && `the timeout of scope "${scope.label}"`;
+}
+
+function beginsTimedScope(event: HistoryEvent): boolean {
+  return event.event === "begun" && event.type === "scope" && event.untilMs !== undefined;
 }
 
 /** Of the open scopes. A timeout that is already recorded has the time 0. */
