@@ -121,8 +121,10 @@ export class Callers {
     const evidence = this.#evidence;
     if (clock.monotonicMs() > askedAtMs + repeatWindowMs) return undefined;
     const reply = await new Promise<Reply | undefined>((resolve) => {
-      const violate = (property: string, detail: string): void =>
-        resolve(void evidence.violate(property, detail));
+      const violate = (property: string, detail: string): void => {
+        evidence.violate(property, detail);
+        resolve(undefined);
+      };
       const timer = clock.after(timeout + patienceMs, () =>
         violate("a caller waits for ever", requestId),
       );

@@ -80,6 +80,11 @@ function judgeOtherItems(
     return;
   // Going back takes back a stop around the map, and so repeats what that has undone.
   if (from !== undefined && !["done", "failed", "waiting"].includes(map.step.state)) return;
+  // The calls and children of a failed item may still have been open.
+  const wasOver = (each: CallId): boolean =>
+    each.type === "scope" ||
+    (hasEnded(stepOf(before, each)) &&
+      (each.id === id || !isOpenRun(before.get(each.id)?.state ?? "running")));
   for (const item of map.items) {
     const isSpared = isOfMap
       ? item.state === "done"
@@ -93,11 +98,6 @@ function judgeOtherItems(
     const repeated = later.find(({ order: { call, path } }) => {
       const calls = [...path, call];
       const at = calls.findIndex((each) => isSameCall(each, { id, ...item }));
-      // The calls and children of a failed item may still have been open.
-      const wasOver = (each: CallId): boolean =>
-        each.type === "scope" ||
-        (hasEnded(stepOf(before, each)) &&
-          (each.id === id || !isOpenRun(before.get(each.id)?.state ?? "running")));
       return at >= 0 && calls.slice(at).every(wasOver);
     });
     if (repeated !== undefined)

@@ -33,7 +33,10 @@ export async function unfoldedRun(workflows: Workflows, id: string): Promise<See
       if (item === undefined) continue;
       const state = stepStates[item.state];
       const errors = item.error === undefined ? [] : [{ atMs: 0, message: item.error }];
-      steps.push({ ...item, type: "scope", state, attempts: 0, errors }, ...item.steps);
+      steps.push(
+        { ...item, type: "scope", state, attempts: 0, errors, result: undefined },
+        ...item.steps,
+      );
       lostUndos.push(...(item.lostUndos ?? []));
     }
   }

@@ -56,6 +56,7 @@ const largerPrograms: Record<string, Program> = {
     body: { ...pay, fault: failing, attempts: 4, backoffMs: 2_000, usesUuid: true },
   },
   "a map of tasks with an alert": alerting({ ...map, body: { ...pay, is: "task" } }),
+  "an answer that hangs": { ...answer, body: { ...pay, fault: { how: "hangs", repairs: 0 } } },
   "a run that answers before and after a failure": {
     is: "sequence",
     of: [answer, pay, { ...answer, name: "confirm", body: { is: "step", name: "ship" } }],
