@@ -43,12 +43,20 @@ export async function steps({ against, rounds }: Setup): Promise<void> {
     return console.log("\nThe CPU of three steps is left out: see --against");
   await using other = await startProgram({ program: earlierBuild(against) });
   await using own = await startProgram({});
-  const side = (program: Program) => async () =>
-    (1e6 * (await program.cpuSeconds({ load: "steps", count: stepRunsCount }))) / stepRunsCount;
-  await Promise.all([side(other)(), side(own)()]);
-  const columns = await inTurns(rounds, side(other), side(own));
+  await Promise.all([microsecondsOfRun(other), microsecondsOfRun(own)]);
+  const columns = await inTurns(
+    rounds,
+    () => microsecondsOfRun(other),
+    () => microsecondsOfRun(own),
+  );
   const head = ["Three steps in memory", "the other build", "this build", "ratio"];
   console.log(`\n${markdownTable([head, ["µs of CPU for a run", ...cellsOf(columns)]])}`);
+}
+
+async function microsecondsOfRun(program: Program): Promise<number> {
+  return (
+    (1e6 * (await program.cpuSeconds({ load: "steps", count: stepRunsCount }))) / stepRunsCount
+  );
 }
 
 async function compareMaps(
