@@ -102,11 +102,13 @@ function checkedHandled(text: string | undefined): readonly RunName[] {
   return checkHandled({ handled }).handled as readonly RunName[];
 }
 
+function isAttemptCount(each: Json): boolean {
+  return Array.isArray(each) && each.length === 3 && each.every(Number.isSafeInteger);
+}
+
 function checkedAttempts(counts: Json | undefined): string | undefined {
   if (counts === undefined) return undefined;
-  const isCount = (each: Json): boolean =>
-    Array.isArray(each) && each.length === 3 && each.every(Number.isSafeInteger);
-  if (!Array.isArray(counts) || !counts.every(isCount))
+  if (!Array.isArray(counts) || !counts.every(isAttemptCount))
     throw new TrubaError("BADVALUE", "attempts must be an array of [place, count, untilMs]");
   checkedCount("the length of attempts", counts.length, 0, limits.mapConcurrencyMax);
   return JSON.stringify(counts);

@@ -177,12 +177,14 @@ test("a rollback in an item undoes only that item", async () => {
   assert.deepEqual(w.ran, ["a", "b", "undo b"]);
 });
 
+function* endless() {
+  for (;;) yield 1;
+}
+
 test("a map that is misused fails its run before any work", async () => {
   let workCount = 0;
   const work = (ctx: WorkflowContext) => ctx.step("s", () => workCount++);
-  function* endless() {
-    for (;;) yield 1;
-  }
+
   const cases: [(ctx: WorkflowContext) => Promise<unknown>, RegExp][] = [
     [
       (ctx) => ctx.map("m", [1, 2, "1"], byValue, work),

@@ -84,10 +84,12 @@ export function contextOf(host: ContextHost, scope: Scope): WorkflowContext {
     waitFor: (names: string | readonly string[], options?: WaitOptions, ...surplus: unknown[]) =>
       call("ctx.waitFor", surplus, () => waitAsk(names, options, definition)),
     answer: (...given: unknown[]) =>
-      guarded(host, scope, () => {
-        const add = (ask: Ask) => call("ctx.answer", [], () => ask);
-        return host.answers.begin({ definition, scope, add }, given);
-      }),
+      guarded(host, scope, () =>
+        host.answers.begin(
+          { definition, scope, add: (ask) => call("ctx.answer", [], () => ask) },
+          given,
+        ),
+      ),
     child: (name, child, ...[input, options, ...surplus]) =>
       call("ctx.child", surplus, () => childAsk(name, child, input, { options, random })),
     task: (
