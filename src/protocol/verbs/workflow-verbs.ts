@@ -597,13 +597,12 @@ export const workflowVerbs = defineVerbs(common, {
     help: "Show one item of a run's map, with its steps.",
     request: { ...named, map, key: item.key },
     response: {
+      found: flag("false if no item with this key has started"),
       item: object({
         ...item,
         steps: list(object(step), "the item's steps"),
         lostUndos: list(step.name, "its calls whose undo can no longer run").optional(),
-      })
-        .with({ help: "absent if no item with this key has started" })
-        .optional(),
+      }).optional(),
     },
     errors: ["NORUN", "RUNSTATE", "DATAVERSION"],
   },

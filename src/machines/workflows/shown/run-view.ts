@@ -63,8 +63,9 @@ export class RunView {
     const byWholeName = key.startsWith(`${map.name}/`) ? undefined : map.indexByName.get(key);
     const at = map.indexByName.get(nameOfItem(map.name, key)) ?? byWholeName ?? -1;
     const item = map.items[at];
-    if (item === undefined) return {};
+    if (item === undefined) return { found: false };
     return {
+      found: true,
       item: {
         ...this.#infoOf(map, at),
         steps: this.#stepsOf(item),
