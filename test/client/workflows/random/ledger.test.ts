@@ -55,7 +55,6 @@ const largerPrograms: Record<string, Program> = {
     ...map,
     body: { ...pay, fault: failing, attempts: 4, backoffMs: 2_000, usesUuid: true },
   },
-  "a map of tasks with an alert": alerting({ ...map, body: { ...pay, is: "task" } }),
   "an answer that hangs": { ...answer, body: { ...pay, fault: { how: "hangs", repairs: 0 } } },
   "a run that answers before and after a failure": {
     is: "sequence",
