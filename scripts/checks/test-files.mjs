@@ -91,7 +91,7 @@ export const slowUnitFiles = filesOf(`
   server/http/events server/members server/resp/bounds server/resp/bursts server/resp/redis-habits
   server/resp/takes server/status/health server/status/spread-status server/transcripts
   simulator/archive simulator/archive-month
-  client/workflows/questions/answers client/workflows/questions/ways
+  client/workflows/questions/ways
   simulator/cluster simulator/database simulator/deaths simulator/documents simulator/handlers
   simulator/workflows simulator/workload state/checkpoint-store-crash stored values/cluster values/compaction
   values/derived values/histories wal/crash-points wal/retire

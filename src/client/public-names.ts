@@ -104,6 +104,7 @@ export type {
 } from "./workflows/context.ts";
 export {
   type EventTypes,
+  type AnyQuestions,
   type NewRunOptions,
   type QuestionSchemas,
   type QuestionTypes,

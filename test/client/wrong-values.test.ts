@@ -34,6 +34,8 @@ const extras: Readonly<Record<string, object>> = {
   "queue.move": { task: 16_000 },
   "queue.task": { task: 16_000 },
   "schedule.create": { cron: "0 3 1 1 *" },
+  // No worker answers, and one of the two ends the wait if the other has an odd value.
+  "workflow.ask": { waitMs: 0, timeoutMs: 1 },
   "workflow.carry": { index: 0 },
 };
 

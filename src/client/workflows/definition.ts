@@ -46,7 +46,8 @@ export interface WorkflowTypes {
   readonly questions?: AnyQuestions;
 }
 
-type AnyQuestions = Readonly<
+/** The types of the questions of a workflow that has no schemas for them. */
+export type AnyQuestions = Readonly<
   Record<string, { readonly question: ValueTypes; readonly answer: ValueTypes }>
 >;
 

@@ -38,7 +38,10 @@ export class Answers {
   begin(ctx: Answerer, given: readonly unknown[]): Promise<string | undefined> {
     const [functions, options, ...surplus] =
       typeof given[0] === "string" ? [{ [given[0]]: given[1] }, ...given.slice(2)] : given;
-    warnOfSurplus("ctx.answer", surplus);
+    warnOfSurplus(
+      "ctx.answer",
+      surplus.filter((each) => each !== undefined),
+    );
     const byName = functionsGiven(functions, ctx.definition);
     const wait = ctx.add(questionAsk([...byName.keys()], options as WaitOptions | undefined));
     const answered = this.#answer(ctx, wait, byName);
