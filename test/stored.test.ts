@@ -6,7 +6,7 @@ import { maxLevel } from "../src/base/feature-level.ts";
 import { limits } from "../src/base/limits.ts";
 import { FatalError, type Truba, type Workflows, connect, workflow } from "../src/index.ts";
 import { finishUpgrade } from "../src/node/upgrade.ts";
-import { runStates } from "../src/protocol/verbs/workflow-verbs.ts";
+import { runStates } from "../src/protocol/verbs/workflow-fields.ts";
 import { pluck, eventually } from "./support/checks.ts";
 import type { TestNode } from "./client/test-node.ts";
 import { noPostgres } from "./support/postgres/postgres-server.ts";

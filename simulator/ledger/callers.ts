@@ -4,7 +4,7 @@ import { chance, type Random } from "../../src/base/random.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { delay } from "../../src/base/time/clock.ts";
 import type { Workflows } from "../../src/client/workflows/workflows.ts";
-import { isFinished, isOpenRun } from "../../src/protocol/verbs/workflow-verbs.ts";
+import { isFinished, isOpenRun } from "../../src/protocol/verbs/workflow-fields.ts";
 import { pick } from "../draws.ts";
 import type { Desk } from "./desk.ts";
 import { type Evidence, nameInCode, type Snapshot } from "./evidence.ts";

@@ -1,6 +1,6 @@
 /** Judges maps: their items are independent, also in a retry, and keep to their limits. */
 import type { SeenStep } from "../../src/client/workflows/workflows.ts";
-import { isOpenRun } from "../../src/protocol/verbs/workflow-verbs.ts";
+import { isOpenRun } from "../../src/protocol/verbs/workflow-fields.ts";
 import {
   type CallId,
   callText,

@@ -6,7 +6,7 @@ import { chance, type Random, randomBelow } from "../../src/base/random.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { delay } from "../../src/base/time/clock.ts";
 import type { SeenRun, Workflows } from "../../src/client/workflows/workflows.ts";
-import { isFinished, isOpenRun } from "../../src/protocol/verbs/workflow-verbs.ts";
+import { isFinished, isOpenRun } from "../../src/protocol/verbs/workflow-fields.ts";
 import { pick } from "../draws.ts";
 import { Callers } from "./callers.ts";
 import type { Desk } from "./desk.ts";

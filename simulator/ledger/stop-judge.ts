@@ -1,5 +1,5 @@
 /** Judges stops: each effect with an undo is undone or reported, and nothing else is undone. */
-import { isFinished } from "../../src/protocol/verbs/workflow-verbs.ts";
+import { isFinished } from "../../src/protocol/verbs/workflow-fields.ts";
 import {
   type CallId,
   callText,

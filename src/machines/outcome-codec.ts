@@ -1,7 +1,7 @@
 /** The binary encoding of outcomes, which `once.ts` stores under request ids. */
 import { assert, must, unreachable } from "../base/assert.ts";
 import { type ErrorCode, errorCodes } from "../base/errors.ts";
-import { runStates } from "../protocol/verbs/workflow-verbs.ts";
+import { runStates } from "../protocol/verbs/workflow-fields.ts";
 import { type Outcome, done, recordStatuses, sessionStatuses } from "./outcome.ts";
 
 /**

@@ -6,7 +6,7 @@ import { unreachable } from "../base/assert.ts";
 import { type ErrorCode, TrubaError } from "../base/errors.ts";
 import type { DeliveredSession, DeliveredTask, WaitingSignal } from "../protocol/verbs/requests.ts";
 import type { RunState } from "../protocol/results/workflow-results.ts";
-import type { PendingSignals } from "../protocol/verbs/workflow-verbs.ts";
+import type { PendingSignals } from "../protocol/verbs/workflow-fields.ts";
 
 /**
  * A status is stored as its index in this list. `exists`, `notfound` and `conflict` mean that a

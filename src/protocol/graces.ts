@@ -2,7 +2,7 @@
  * How long a cancel waits for steps that ignore their signal. Each grace is one `cancel` entry of
  * the run's inbox, with its milliseconds as data. Version 0.6.0 takes every entry for a default.
  */
-import type { RunSignal } from "./verbs/workflow-verbs.ts";
+import type { RunSignal } from "./verbs/workflow-fields.ts";
 
 export interface Graces {
   /** For every step. A caller of `cancel` has asked for it. */

@@ -1,6 +1,6 @@
 /** Describes maps and their items to an operator, in the console and in the shell. */
 import type { ItemCounts, ItemState } from "./results/workflow-results.ts";
-import { itemStates } from "./verbs/workflow-verbs.ts";
+import { itemStates } from "./verbs/workflow-fields.ts";
 
 /** `in progress` for `inProgress`. */
 export function stateText(state: string): string {

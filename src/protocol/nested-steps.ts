@@ -1,5 +1,5 @@
 /** Orders a run's steps for display. */
-import type { RunStep } from "./verbs/workflow-verbs.ts";
+import type { RunStep } from "./verbs/workflow-fields.ts";
 
 export interface NestedStep extends RunStep {
   /** The number of scopes around it. */

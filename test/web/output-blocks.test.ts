@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import type { OutputEvent } from "../../src/protocol/verbs/workflow-verbs.ts";
+import type { OutputEvent } from "../../src/protocol/verbs/workflow-fields.ts";
 import { noOutput, type Output, withEvents } from "../../web/output-blocks.ts";
 
 const event = (type: OutputEvent["type"], first: number) => ({

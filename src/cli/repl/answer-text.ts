@@ -8,7 +8,7 @@ import { durationText } from "../../base/time/duration.ts";
 import { responseIn } from "../../client/resp/resp-responses.ts";
 import type { TaskFailure } from "../../protocol/results/queue-results.ts";
 import { RespError, type RespReply } from "../../protocol/resp/resp-reply.ts";
-import { runStates } from "../../protocol/verbs/workflow-verbs.ts";
+import { runStates } from "../../protocol/verbs/workflow-fields.ts";
 import { placeText } from "../commands/node-commands.ts";
 import { cellText, momentText, pairsText, tableText, type Column } from "../output.ts";
 import { failureText } from "./failure-text.ts";
@@ -53,7 +53,10 @@ export function answerOf(request: TypedRequest, reply: RespReply, screen: Screen
   if (request.verb === "workflow.dryrun")
     return { text: dryRunText(responseIn(reply) as never, runOf(request)), succeeded: true };
   if (request.verb === "workflow.item")
-    return { text: itemText(responseIn(reply), replDialect(runOf(request))), succeeded: true };
+    return {
+      text: itemText(responseIn(reply) as never, replDialect(runOf(request))),
+      succeeded: true,
+    };
   const runText = runTexts[request.verb];
   if (runText !== undefined) return { text: runText(responseIn(reply) as never), succeeded: true };
   const fields = fieldsOf(reply);

@@ -1,7 +1,7 @@
 /** Formats maps and the lists of their items for people. */
 import { countsByState, stateText } from "../../protocol/map-texts.ts";
 import type { ItemInfo } from "../../protocol/results/workflow-results.ts";
-import type { RunStep } from "../../protocol/verbs/workflow-verbs.ts";
+import type { RunStep } from "../../protocol/verbs/workflow-fields.ts";
 import { cellText, counted, momentText, numberColumns, tableText } from "../output.ts";
 
 /** Returns the command that lists the items of a map in one state. */

@@ -11,7 +11,7 @@ import { type NamedRun, isSameRun } from "../../protocol/retry-preview.ts";
 import { haveSameFrames } from "../../protocol/stack.ts";
 import type { RecordedError } from "../../protocol/workflow-history.ts";
 import { runText } from "../../protocol/workflow-names.ts";
-import { type RunStep, isOpenRun } from "../../protocol/verbs/workflow-verbs.ts";
+import { type RunStep, isOpenRun } from "../../protocol/verbs/workflow-fields.ts";
 import { momentText, numberColumns, pairsText, tableText } from "../output.ts";
 import { failureText } from "./failure-text.ts";
 import { type ItemsCommand, mapText } from "./map-text.ts";

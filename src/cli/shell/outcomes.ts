@@ -5,7 +5,7 @@
 import { shown } from "../../base/shown-value.ts";
 import type { RecordStatusResponse, ResponseOf, Verb } from "../../protocol/verbs/requests.ts";
 import { runText } from "../../protocol/workflow-names.ts";
-import { isOpenRun } from "../../protocol/verbs/workflow-verbs.ts";
+import { isOpenRun } from "../../protocol/verbs/workflow-fields.ts";
 import { counted, momentText } from "../output.ts";
 import { errorText } from "../repl/run-text.ts";
 import { quoted } from "./command-line.ts";

@@ -8,7 +8,7 @@ import type { DeliveredSession } from "../../protocol/verbs/requests.ts";
 import { labelOfCall } from "../../protocol/workflow-history.ts";
 import { kindOfWorkflow, takenKind, takenKindWithTails } from "../../protocol/workflow-names.ts";
 import type { RunInfo, WorkflowSettings } from "../../protocol/results/workflow-results.ts";
-import { isFinished, workflowDefaults } from "../../protocol/verbs/workflow-verbs.ts";
+import { isFinished, workflowDefaults } from "../../protocol/verbs/workflow-fields.ts";
 import type { BackoffOptions } from "../backoff.ts";
 import { type CallLimits, isDiskFull, isTriedAgain, limitNames } from "../caller.ts";
 import type { Running } from "../feed-reader.ts";

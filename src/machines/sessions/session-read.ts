@@ -4,7 +4,7 @@ import { shown } from "../../base/shown-value.ts";
 import type { KindInfo, SessionInfo } from "../../protocol/results/session-results.ts";
 import type { RequestOf, ResponseOf } from "../../protocol/verbs/requests.ts";
 import { isKindName } from "../../protocol/text-formats.ts";
-import type { DeliveredRun } from "../../protocol/verbs/workflow-verbs.ts";
+import type { DeliveredRun } from "../../protocol/verbs/workflow-fields.ts";
 import type { Breakers } from "../failures/breakers.ts";
 import type { Moment } from "../machine.ts";
 import type { MachineContext } from "../notices.ts";

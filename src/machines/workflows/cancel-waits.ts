@@ -2,7 +2,7 @@
 import { limits } from "../../base/limits.ts";
 import { labelOfCall } from "../../protocol/workflow-history.ts";
 import type { AwaitedCall } from "../../protocol/results/workflow-results.ts";
-import { isOpenRun } from "../../protocol/verbs/workflow-verbs.ts";
+import { isOpenRun } from "../../protocol/verbs/workflow-fields.ts";
 import { openTasks } from "./run-calls.ts";
 import type { RunRow } from "./run-row.ts";
 import { type RunTables, findRun, nameOf, sessionOf } from "./run-tables.ts";

@@ -8,7 +8,7 @@
 import { must } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
 import { notUndoneHeading } from "../../protocol/reason.ts";
-import { isFinished } from "../../protocol/verbs/workflow-verbs.ts";
+import { isFinished } from "../../protocol/verbs/workflow-fields.ts";
 import { runText } from "../../protocol/workflow-names.ts";
 import { CountedMap, type HeapMeter } from "../../state/heap-meter.ts";
 import { SortedRows, sortedRowsBytes } from "../sorted-rows.ts";

@@ -12,7 +12,7 @@ import { shown } from "../../base/shown-value.ts";
 import { slotOf } from "../../slots/slots.ts";
 import { checkedCount } from "../../protocol/checked-count.ts";
 import { checkedLabel } from "../../protocol/workflow-names.ts";
-import { type OutputEvent, outputTypes } from "../../protocol/verbs/workflow-verbs.ts";
+import { type OutputEvent, outputTypes } from "../../protocol/verbs/workflow-fields.ts";
 import {
   type Operation,
   type OperationReader,

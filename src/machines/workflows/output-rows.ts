@@ -17,7 +17,7 @@
 import { assert, must } from "../../base/assert.ts";
 import { viewOf } from "../../base/bytes.ts";
 import { limits } from "../../base/limits.ts";
-import { type OutputEvent, outputTypes } from "../../protocol/verbs/workflow-verbs.ts";
+import { type OutputEvent, outputTypes } from "../../protocol/verbs/workflow-fields.ts";
 import type { State } from "../../state/state.ts";
 import type { Table } from "../../state/table.ts";
 import {

@@ -2,7 +2,7 @@
 import { limits } from "../../base/limits.ts";
 import { type HistoryEvent, labelOfCall } from "../../protocol/workflow-history.ts";
 import { newerWorkerAdvice } from "../../protocol/workflow-names.ts";
-import { isFinished } from "../../protocol/verbs/workflow-verbs.ts";
+import { isFinished } from "../../protocol/verbs/workflow-fields.ts";
 import { CallGraph } from "./retry/call-graph.ts";
 import { eventsOf } from "./run-calls.ts";
 import type { RunRow } from "./run-row.ts";

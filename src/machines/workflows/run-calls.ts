@@ -1,6 +1,6 @@
 /** The calls of an open run, as the node reads them without a worker, and its messages to tasks. */
 import type { CallName, HistoryEvent, PushedTask } from "../../protocol/workflow-history.ts";
-import { isFinished } from "../../protocol/verbs/workflow-verbs.ts";
+import { isFinished } from "../../protocol/verbs/workflow-fields.ts";
 import { operationCodes } from "../operation.ts";
 import { replyAddressOf } from "../reply-address.ts";
 import { CallGraph, type GraphCall } from "./retry/call-graph.ts";

@@ -7,7 +7,7 @@ import { must } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
 import { type Graces, graceNames } from "../../protocol/graces.ts";
 import type { HistoryEvent } from "../../protocol/workflow-history.ts";
-import { isFinished, isOpenRun } from "../../protocol/verbs/workflow-verbs.ts";
+import { isFinished, isOpenRun } from "../../protocol/verbs/workflow-fields.ts";
 import type { Moment } from "../machine.ts";
 import { isUndelivered } from "../sessions/session-row.ts";
 import { CallGraph } from "./retry/call-graph.ts";

@@ -2,7 +2,7 @@
 import { must } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
 import { present } from "../../base/present.ts";
-import { isFinished, replacedChild } from "../../protocol/verbs/workflow-verbs.ts";
+import { isFinished, replacedChild } from "../../protocol/verbs/workflow-fields.ts";
 import { storedRefusal } from "../error-wording.ts";
 import type { Moment } from "../machine.ts";
 import type { Outcome } from "../outcome.ts";

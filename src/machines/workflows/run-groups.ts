@@ -1,7 +1,7 @@
 /** The open runs of each group, in the order in which they execute. It is derived from the rows. */
 import { must } from "../../base/assert.ts";
 import { tagOfRun } from "../../protocol/workflow-names.ts";
-import { isOpenRun } from "../../protocol/verbs/workflow-verbs.ts";
+import { isOpenRun } from "../../protocol/verbs/workflow-fields.ts";
 import { CountedMap, type HeapMeter } from "../../state/heap-meter.ts";
 import { SortedRows } from "../sorted-rows.ts";
 import { type RunRow, groupPlaces } from "./run-row.ts";

@@ -1,6 +1,6 @@
 /** Indexes of runs. Only the table's change hook updates them, so a rollback restores them too. */
 import type { RunState } from "../../protocol/results/workflow-results.ts";
-import { isOpenRun, runStates } from "../../protocol/verbs/workflow-verbs.ts";
+import { isOpenRun, runStates } from "../../protocol/verbs/workflow-fields.ts";
 import { CountedMap, type HeapMeter } from "../../state/heap-meter.ts";
 import { NumberSet, numberSetBytes } from "../number-set.ts";
 import { SortedRows, sortedRowsBytes } from "../sorted-rows.ts";

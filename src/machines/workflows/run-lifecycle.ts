@@ -12,7 +12,7 @@ import { limits } from "../../base/limits.ts";
 import type { Graces } from "../../protocol/graces.ts";
 import { firstRecord } from "../../protocol/workflow-history.ts";
 import { kindOfWorkflow, tagOfRun } from "../../protocol/workflow-names.ts";
-import { isFinished, isOpenRun, workflowDefaults } from "../../protocol/verbs/workflow-verbs.ts";
+import { isFinished, isOpenRun, workflowDefaults } from "../../protocol/verbs/workflow-fields.ts";
 import type { Moment } from "../machine.ts";
 import type { ErrorOutcome, RunOutcome } from "../outcome.ts";
 import type { ReplyAddress } from "../reply-address.ts";

@@ -9,7 +9,7 @@ import { limits } from "../../base/limits.ts";
 import { shown } from "../../base/shown-value.ts";
 import type { RunState } from "../../protocol/results/workflow-results.ts";
 import type { RequestOf } from "../../protocol/verbs/requests.ts";
-import { runStates } from "../../protocol/verbs/workflow-verbs.ts";
+import { runStates } from "../../protocol/verbs/workflow-fields.ts";
 import { tagOfRun } from "../../protocol/workflow-names.ts";
 import { parseSessionId, sessionIdText } from "../sessions/session-id.ts";
 import type { RunRow } from "./run-row.ts";

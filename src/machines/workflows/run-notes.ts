@@ -12,7 +12,11 @@
  * 64 more if it starts the next run, and the JSON of an error is in `sessions/error-rows.ts`.
  */
 import { must } from "../../base/assert.ts";
-import { type RunSignal, isFromUser, runSignalTypes } from "../../protocol/verbs/workflow-verbs.ts";
+import {
+  type RunSignal,
+  isFromUser,
+  runSignalTypes,
+} from "../../protocol/verbs/workflow-fields.ts";
 import type { State } from "../../state/state.ts";
 import type { SlotByNumber, TableSlots } from "../row-slots.ts";
 import { type ErrorRows, firstNotePlace } from "../sessions/error-rows.ts";

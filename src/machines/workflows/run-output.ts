@@ -10,7 +10,7 @@ import { supports } from "../../base/feature-level.ts";
 import { limits } from "../../base/limits.ts";
 import type { RequestOf, ResponseOf } from "../../protocol/verbs/requests.ts";
 import { callOfKey, labelOfCall } from "../../protocol/workflow-history.ts";
-import type { OutputEvent } from "../../protocol/verbs/workflow-verbs.ts";
+import type { OutputEvent } from "../../protocol/verbs/workflow-fields.ts";
 import type { State } from "../../state/state.ts";
 import type { AnswerValues } from "../../values/answer-values.ts";
 import type { MachineContext } from "../notices.ts";

@@ -12,7 +12,7 @@ import {
   isFinished,
   isOpenRun,
   runStates,
-} from "../../protocol/verbs/workflow-verbs.ts";
+} from "../../protocol/verbs/workflow-fields.ts";
 import type { AnswerValues } from "../../values/answer-values.ts";
 import { errorOf } from "../outcome.ts";
 import { pageOf } from "../sessions/history-parts.ts";

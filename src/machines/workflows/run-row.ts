@@ -28,7 +28,7 @@ import { must } from "../../base/assert.ts";
 import { slotOf } from "../../slots/slots.ts";
 import { tagOfRun } from "../../protocol/workflow-names.ts";
 import type { RunState } from "../../protocol/results/workflow-results.ts";
-import { runStates } from "../../protocol/verbs/workflow-verbs.ts";
+import { runStates } from "../../protocol/verbs/workflow-fields.ts";
 import type { State } from "../../state/state.ts";
 import type { ChangeHook, Table } from "../../state/table.ts";
 import type { TableSlots } from "../row-slots.ts";

@@ -17,7 +17,7 @@ import {
   isOpenRun,
   type RunStep,
   stepTypes,
-} from "../../protocol/verbs/workflow-verbs.ts";
+} from "../../protocol/verbs/workflow-fields.ts";
 
 /** The `skips` of a rewind must leave out the calls that it keeps. */
 export interface PlacedEvent {

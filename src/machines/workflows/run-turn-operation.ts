@@ -13,7 +13,7 @@ import { fieldsCheck } from "../../protocol/verbs/request-check.ts";
 import type { RequestOf } from "../../protocol/verbs/requests.ts";
 import { namedFields } from "../../protocol/verbs/verb-facts.ts";
 import type { RunningStep } from "../../protocol/results/workflow-results.ts";
-import { handledChildren, runningSteps } from "../../protocol/verbs/workflow-verbs.ts";
+import { handledChildren, runningSteps } from "../../protocol/verbs/workflow-fields.ts";
 import { type Operation, type OperationWriter, operationCodes } from "../operation.ts";
 import { parseSessionId } from "../sessions/session-id.ts";
 import { checkedOutput } from "./output-operation.ts";

@@ -4,7 +4,7 @@ import { limits } from "../../base/limits.ts";
 import { without } from "../../base/present.ts";
 import { firstRecord } from "../../protocol/workflow-history.ts";
 import type { RunningStep } from "../../protocol/results/workflow-results.ts";
-import { type PendingSignals, isFromUser } from "../../protocol/verbs/workflow-verbs.ts";
+import { type PendingSignals, isFromUser } from "../../protocol/verbs/workflow-fields.ts";
 import type { Moment } from "../machine.ts";
 import type { Outcome } from "../outcome.ts";
 import { laneNumber } from "../sessions/lanes.ts";

@@ -2,7 +2,7 @@
 import { assert, must } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
 import type { RunState } from "../../protocol/results/workflow-results.ts";
-import { isFinished } from "../../protocol/verbs/workflow-verbs.ts";
+import { isFinished } from "../../protocol/verbs/workflow-fields.ts";
 import type { Moment } from "../machine.ts";
 import { laneNumber } from "../sessions/lanes.ts";
 import { sessionIdText } from "../sessions/session-id.ts";

@@ -36,7 +36,7 @@ import type { Graces } from "../../protocol/graces.ts";
 import { must } from "../../base/assert.ts";
 import { present } from "../../base/present.ts";
 import type { WorkflowSettings } from "../../protocol/results/workflow-results.ts";
-import { runTurnEnds } from "../../protocol/verbs/workflow-verbs.ts";
+import { runTurnEnds } from "../../protocol/verbs/workflow-fields.ts";
 import type { Moment } from "../machine.ts";
 import type { OperationReader, OperationWriter } from "../operation.ts";
 import type { SessionId } from "../sessions/session-id.ts";

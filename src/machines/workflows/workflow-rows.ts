@@ -11,7 +11,7 @@ import { supports } from "../../base/feature-level.ts";
 import { limits } from "../../base/limits.ts";
 import { kindOfWorkflow, workflowOfKind } from "../../protocol/workflow-names.ts";
 import type { WorkflowSettings } from "../../protocol/results/workflow-results.ts";
-import { workflowDefaults } from "../../protocol/verbs/workflow-verbs.ts";
+import { workflowDefaults } from "../../protocol/verbs/workflow-fields.ts";
 import { must } from "../../base/assert.ts";
 import type { State } from "../../state/state.ts";
 import type { Table } from "../../state/table.ts";

@@ -5,7 +5,7 @@
  * `workflow-bodies.ts`.
  */
 import { must } from "../../base/assert.ts";
-import type { DeliveredRun } from "../../protocol/verbs/workflow-verbs.ts";
+import type { DeliveredRun } from "../../protocol/verbs/workflow-fields.ts";
 import type { State } from "../../state/state.ts";
 import type { Moment, TimedMachine } from "../machine.ts";
 import { type OperationReader, operationCodes, type CodeOf, codesOf } from "../operation.ts";

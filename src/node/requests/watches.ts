@@ -10,7 +10,7 @@ import { isAwaited } from "../../protocol/question-replies.ts";
 import { canonicalRequestId } from "../../protocol/request-id-spelling.ts";
 import { checkedRequest } from "../../protocol/verbs/request-check.ts";
 import { type RequestOf, type ResponseOf, needsWorker } from "../../protocol/verbs/requests.ts";
-import { isOpenRun } from "../../protocol/verbs/workflow-verbs.ts";
+import { isOpenRun } from "../../protocol/verbs/workflow-fields.ts";
 import { PageFeed } from "./page-feed.ts";
 import { type AnswerOf, hasNews } from "../routing/queries.ts";
 import type { PartitionRoute } from "../routing/route.ts";

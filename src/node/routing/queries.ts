@@ -27,7 +27,7 @@ import {
   type Verb,
 } from "../../protocol/verbs/requests.ts";
 import { verbs } from "../../protocol/verbs/verbs.ts";
-import { isOpenRun } from "../../protocol/verbs/workflow-verbs.ts";
+import { isOpenRun } from "../../protocol/verbs/workflow-fields.ts";
 import { isRead, isRequestOf } from "../requests/request-operation.ts";
 import { recordQueries } from "./record-queries.ts";
 import { statusQueries } from "./status-queries.ts";

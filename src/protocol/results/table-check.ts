@@ -8,7 +8,7 @@
  * each interface named `…Fields` with the values that it decodes.
  */
 import type { PeekedTask, QueueEvent, RequestOf, ResponseOf } from "../verbs/requests.ts";
-import type { OutputEvent, RunStep, WorkflowInfo } from "../verbs/workflow-verbs.ts";
+import type { OutputEvent, RunStep, WorkflowInfo } from "../verbs/workflow-fields.ts";
 import type {
   FoundTaskFields,
   QueueEventFields,

@@ -18,7 +18,7 @@ import { damaged, stack, stackOption, traceparent } from "./queue-fields.ts";
 import { checkKindName, checkTag } from "../text-formats.ts";
 import { defineVerbs } from "./verb-facts.ts";
 import { checkTakeableKindName } from "../workflow-names.ts";
-import { deliveredRun } from "./workflow-verbs.ts";
+import { deliveredRun } from "./workflow-fields.ts";
 
 const session = name("session", "id of the session", {
   code: "BADSESSION",

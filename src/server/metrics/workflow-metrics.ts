@@ -1,7 +1,7 @@
 /** Metrics of workflows. Each workflow is a kind, so `kindsMaxCount` bounds the series. */
 import { runEnds } from "../../machines/workflows/run-events.ts";
 import type { Node } from "../../node/node.ts";
-import { runStates } from "../../protocol/verbs/workflow-verbs.ts";
+import { runStates } from "../../protocol/verbs/workflow-fields.ts";
 import { workflowStatuses } from "../status/backlog.ts";
 import { type Metric, type Sample, metric, metricsOfEach } from "./metrics-registry.ts";
 

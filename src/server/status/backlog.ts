@@ -8,7 +8,7 @@ import {
   workflowsIn,
 } from "../../node/routing/status-queries.ts";
 import type { Backlog, KindStatus, WorkflowStatus } from "../../protocol/cluster-status.ts";
-import { runStates } from "../../protocol/verbs/workflow-verbs.ts";
+import { runStates } from "../../protocol/verbs/workflow-fields.ts";
 
 export function summedBacklog(parts: readonly PartitionDetails[]): Backlog {
   const first = firstSchedules(parts.flatMap(({ failing }) => failing.first));

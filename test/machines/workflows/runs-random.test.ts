@@ -5,7 +5,7 @@ import { must } from "../../../src/base/assert.ts";
 import { type Random, randomBelow } from "../../../src/base/random.ts";
 import { SeededRandom } from "../../../src/base/seeded-random.ts";
 import type { Operation } from "../../../src/machines/operation.ts";
-import { runTurnEnds } from "../../../src/protocol/verbs/workflow-verbs.ts";
+import { runTurnEnds } from "../../../src/protocol/verbs/workflow-fields.ts";
 import { disconnected } from "../base-replica.ts";
 import { alice } from "../sessions/session-replica.ts";
 import { type Held, RunReplica, declined, named, operation, record } from "./run-replica.ts";

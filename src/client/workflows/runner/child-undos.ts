@@ -5,7 +5,7 @@
  */
 import { TrubaError } from "../../../base/errors.ts";
 import type { RecordedError } from "../../../protocol/workflow-history.ts";
-import { isOpenRun, type RunSignal } from "../../../protocol/verbs/workflow-verbs.ts";
+import { isOpenRun, type RunSignal } from "../../../protocol/verbs/workflow-fields.ts";
 import type { Caller } from "../../caller.ts";
 import type { Call } from "./call-tree.ts";
 import type { ChildUndoAsk } from "./calls.ts";

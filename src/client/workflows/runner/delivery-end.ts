@@ -16,7 +16,7 @@ import {
 } from "../../../protocol/workflow-history.ts";
 import { runText } from "../../../protocol/workflow-names.ts";
 import type { WorkflowSettings } from "../../../protocol/results/workflow-results.ts";
-import { isOpenRun } from "../../../protocol/verbs/workflow-verbs.ts";
+import { isOpenRun } from "../../../protocol/verbs/workflow-fields.ts";
 import type { Abortable, Attempt } from "../../attempt.ts";
 import { refusalOf } from "../../group.ts";
 import type { HeldSession } from "../../sessions/held-session.ts";

@@ -12,7 +12,7 @@ import { microtasksDone } from "../../../base/time/microtasks.ts";
 import type { DeliveredSession } from "../../../protocol/verbs/requests.ts";
 import type { CallName, Loss } from "../../../protocol/workflow-history.ts";
 import { runText } from "../../../protocol/workflow-names.ts";
-import type { DeliveredRun } from "../../../protocol/verbs/workflow-verbs.ts";
+import type { DeliveredRun } from "../../../protocol/verbs/workflow-fields.ts";
 import type { HeldSession } from "../../sessions/held-session.ts";
 import { inStepSpan } from "../../traced-caller.ts";
 import { type AtomicCall, AtomicSteps, AtomicFailure, isAtomic } from "./atomic-step.ts";

@@ -6,7 +6,7 @@
 import { limits } from "../../../base/limits.ts";
 import { notUndoneHeading, truncated } from "../../../protocol/reason.ts";
 import { callOfKey, type Loss, type RecordedError } from "../../../protocol/workflow-history.ts";
-import { type RunSignal, replacedChild } from "../../../protocol/verbs/workflow-verbs.ts";
+import { type RunSignal, replacedChild } from "../../../protocol/verbs/workflow-fields.ts";
 import { type Call, hasUndo } from "./call-tree.ts";
 import { callText } from "./calls.ts";
 import { parsed } from "../definition.ts";

@@ -4,7 +4,7 @@ import { TrubaError } from "../../../base/errors.ts";
 import { present } from "../../../base/present.ts";
 import { type Reply, replyLine } from "../../../protocol/question-replies.ts";
 import { reasonOf } from "../../../protocol/reason.ts";
-import type { RunSignal } from "../../../protocol/verbs/workflow-verbs.ts";
+import type { RunSignal } from "../../../protocol/verbs/workflow-fields.ts";
 import type { CallName } from "../../../protocol/workflow-history.ts";
 import { parsed, type WorkflowDefinition } from "../definition.ts";
 import { checkValueSize, spaceBeside } from "../value-size.ts";

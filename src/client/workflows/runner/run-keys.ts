@@ -7,7 +7,7 @@ import { slotOfName } from "../../../slots/slots.ts";
 import type { DeliveredSession } from "../../../protocol/verbs/requests.ts";
 import type { CallName } from "../../../protocol/workflow-history.ts";
 import { tagOfRun } from "../../../protocol/workflow-names.ts";
-import type { DeliveredRun } from "../../../protocol/verbs/workflow-verbs.ts";
+import type { DeliveredRun } from "../../../protocol/verbs/workflow-fields.ts";
 import type { Renewals } from "./renewals.ts";
 import { limits } from "../../../base/limits.ts";
 import { abbreviated } from "../../../protocol/item-names.ts";

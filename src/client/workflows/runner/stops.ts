@@ -10,7 +10,7 @@ import { present, without } from "../../../base/present.ts";
 import { graceOf, type Graces } from "../../../protocol/graces.ts";
 import type { RequestOf } from "../../../protocol/verbs/requests.ts";
 import type { RunState } from "../../../protocol/results/workflow-results.ts";
-import { isOpenRun, type RunSignal } from "../../../protocol/verbs/workflow-verbs.ts";
+import { isOpenRun, type RunSignal } from "../../../protocol/verbs/workflow-fields.ts";
 import type { Caller } from "../../caller.ts";
 import { type Call, hasUndo, type Scope, type Stop, stopperOf } from "./call-tree.ts";
 import { callText, type ChildAsk } from "./calls.ts";

@@ -5,7 +5,7 @@
  */
 import { limits } from "../../../base/limits.ts";
 import type { PushedTask } from "../../../protocol/workflow-history.ts";
-import type { RunSignal } from "../../../protocol/verbs/workflow-verbs.ts";
+import type { RunSignal } from "../../../protocol/verbs/workflow-fields.ts";
 import type { Caller } from "../../caller.ts";
 import type { Call } from "./call-tree.ts";
 import type { TaskAsk } from "./calls.ts";

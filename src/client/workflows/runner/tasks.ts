@@ -12,7 +12,7 @@ import type {
   SchemaChange,
   TaskReply,
 } from "../../../protocol/workflow-history.ts";
-import type { RunSignal } from "../../../protocol/verbs/workflow-verbs.ts";
+import type { RunSignal } from "../../../protocol/verbs/workflow-fields.ts";
 import type { Caller } from "../../caller.ts";
 import { notSupported } from "../../older-server.ts";
 import { jsonOf } from "../../values.ts";

@@ -14,7 +14,7 @@ import type {
   ResponseOf,
 } from "../../../protocol/verbs/requests.ts";
 import type { RunningStep } from "../../../protocol/results/workflow-results.ts";
-import type { DeliveredRun, RunSignal } from "../../../protocol/verbs/workflow-verbs.ts";
+import type { DeliveredRun, RunSignal } from "../../../protocol/verbs/workflow-fields.ts";
 import { type Caller, refusedCode } from "../../caller.ts";
 import type { HeldSession } from "../../sessions/held-session.ts";
 import type { SessionKeeper } from "../../sessions/session-keeper.ts";

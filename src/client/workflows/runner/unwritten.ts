@@ -6,7 +6,7 @@
 import { assert } from "../../../base/assert.ts";
 import { limits } from "../../../base/limits.ts";
 import type { RequestOf } from "../../../protocol/verbs/requests.ts";
-import type { RunSignal } from "../../../protocol/verbs/workflow-verbs.ts";
+import type { RunSignal } from "../../../protocol/verbs/workflow-fields.ts";
 
 /** A record, with what must be written in the same operation. */
 export interface Unwritten {

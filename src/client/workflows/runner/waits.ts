@@ -15,7 +15,7 @@ import {
   type RunSignal,
   isFromUser,
   replacedChild,
-} from "../../../protocol/verbs/workflow-verbs.ts";
+} from "../../../protocol/verbs/workflow-fields.ts";
 import type { Caller } from "../../caller.ts";
 import { notSupported } from "../../older-server.ts";
 import { startOfChild } from "./call-inputs.ts";

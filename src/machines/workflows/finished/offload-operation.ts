@@ -12,7 +12,7 @@
  */
 import { must } from "../../../base/assert.ts";
 import { limits } from "../../../base/limits.ts";
-import { isFinished } from "../../../protocol/verbs/workflow-verbs.ts";
+import { isFinished } from "../../../protocol/verbs/workflow-fields.ts";
 import { type Reference, isReference } from "../../../values/reference.ts";
 import {
   type Operation,

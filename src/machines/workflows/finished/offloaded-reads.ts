@@ -1,7 +1,7 @@
 /** Reads the history and the result of a run into an answer, wherever they are. */
 import { TrubaError } from "../../../base/errors.ts";
 import { limits } from "../../../base/limits.ts";
-import { isFinished } from "../../../protocol/verbs/workflow-verbs.ts";
+import { isFinished } from "../../../protocol/verbs/workflow-fields.ts";
 import type { Value } from "../../../values/reference.ts";
 import type { RunRow } from "../run-row.ts";
 import { type RunTables, sessionOf } from "../run-tables.ts";

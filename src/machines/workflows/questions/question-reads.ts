@@ -3,7 +3,7 @@ import { TrubaError } from "../../../base/errors.ts";
 import { present } from "../../../base/present.ts";
 import type { OpenQuestion } from "../../../protocol/results/workflow-results.ts";
 import type { ResponseOf } from "../../../protocol/verbs/requests.ts";
-import type { PendingSignals, RunSignal } from "../../../protocol/verbs/workflow-verbs.ts";
+import type { PendingSignals, RunSignal } from "../../../protocol/verbs/workflow-fields.ts";
 import type { RecordedError } from "../../../protocol/workflow-history.ts";
 import { runText } from "../../../protocol/workflow-names.ts";
 import { errorOf } from "../../outcome.ts";

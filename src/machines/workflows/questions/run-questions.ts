@@ -8,7 +8,7 @@
 import { must } from "../../../base/assert.ts";
 import { limits } from "../../../base/limits.ts";
 import { type QuestionState, repliesIn } from "../../../protocol/question-replies.ts";
-import { isOpenRun } from "../../../protocol/verbs/workflow-verbs.ts";
+import { isOpenRun } from "../../../protocol/verbs/workflow-fields.ts";
 import type { Moment } from "../../machine.ts";
 import { type Outcome, done } from "../../outcome.ts";
 import { noRun, questionReused, tooManySignals } from "../run-errors.ts";

@@ -1,8 +1,8 @@
 /**
  * The recorded calls of a run, with what its pending signals and its children add to the history.
  */
-import type { RunSignal } from "../../../protocol/verbs/workflow-verbs.ts";
-import { isFromUser, isOpenRun } from "../../../protocol/verbs/workflow-verbs.ts";
+import type { RunSignal } from "../../../protocol/verbs/workflow-fields.ts";
+import { isFromUser, isOpenRun } from "../../../protocol/verbs/workflow-fields.ts";
 import { CallGraph, type GraphCall } from "./call-graph.ts";
 import { hasEffect, type RetryPlan } from "./retry-plan.ts";
 import { childOf, eventsOf } from "../run-calls.ts";

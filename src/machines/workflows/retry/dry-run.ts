@@ -2,7 +2,7 @@
 import { limits } from "../../../base/limits.ts";
 import { present } from "../../../base/present.ts";
 import type { RequestOf, ResponseOf } from "../../../protocol/verbs/requests.ts";
-import { isFinished } from "../../../protocol/verbs/workflow-verbs.ts";
+import { isFinished } from "../../../protocol/verbs/workflow-fields.ts";
 import { labelOfCall } from "../../../protocol/workflow-history.ts";
 import type { RetriedCall } from "../../../protocol/results/workflow-results.ts";
 import { reworded } from "../../error-wording.ts";

@@ -9,7 +9,7 @@ import {
   type StoredRunError,
   labelOfCall,
 } from "../../../protocol/workflow-history.ts";
-import { isFinished } from "../../../protocol/verbs/workflow-verbs.ts";
+import { isFinished } from "../../../protocol/verbs/workflow-fields.ts";
 import { storedRefusal } from "../../error-wording.ts";
 import type { ErrorOutcome } from "../../outcome.ts";
 import { type GraphCall, lowest } from "./call-graph.ts";

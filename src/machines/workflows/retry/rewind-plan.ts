@@ -16,7 +16,7 @@ import {
   undoOfCall,
 } from "../../../protocol/workflow-history.ts";
 import type { RunState } from "../../../protocol/results/workflow-results.ts";
-import { isOpenRun } from "../../../protocol/verbs/workflow-verbs.ts";
+import { isOpenRun } from "../../../protocol/verbs/workflow-fields.ts";
 import { keysIn, qualifiedLabel } from "../recorded-events.ts";
 import type { RunName } from "../run-errors.ts";
 

@@ -4,7 +4,7 @@
  * is until then, so that a cancel can still undo everything.
  */
 import { encodeEvent } from "../../../protocol/workflow-history.ts";
-import { isFromUser, isOpenRun } from "../../../protocol/verbs/workflow-verbs.ts";
+import { isFromUser, isOpenRun } from "../../../protocol/verbs/workflow-fields.ts";
 import type { Moment } from "../../machine.ts";
 import type { ErrorOutcome } from "../../outcome.ts";
 import { countingRecord } from "../../sessions/history-parts.ts";

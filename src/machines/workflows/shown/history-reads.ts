@@ -1,6 +1,6 @@
 /** Brings the history of a run into one answer, from the node's cache as far as that has it. */
 import { TrubaError } from "../../../base/errors.ts";
-import { isFinished } from "../../../protocol/verbs/workflow-verbs.ts";
+import { isFinished } from "../../../protocol/verbs/workflow-fields.ts";
 import { requestRecords } from "../finished/offloaded-reads.ts";
 import { callsOf } from "../run-calls.ts";
 import type { RunRow } from "../run-row.ts";

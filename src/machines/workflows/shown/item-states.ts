@@ -1,7 +1,7 @@
 /** Decides the state of a map's item, from its own events and those that have skipped or stopped it. */
 import { must } from "../../../base/assert.ts";
 import type { ItemState } from "../../../protocol/results/workflow-results.ts";
-import { isFinished, isOpenRun } from "../../../protocol/verbs/workflow-verbs.ts";
+import { isFinished, isOpenRun } from "../../../protocol/verbs/workflow-fields.ts";
 import { keyOfCall, undoOfCall } from "../../../protocol/workflow-history.ts";
 import type { RunRow } from "../run-row.ts";
 import type { RecordedItem, ShownHistory } from "./shown-history.ts";

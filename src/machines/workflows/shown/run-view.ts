@@ -7,7 +7,7 @@ import { shown } from "../../../base/shown-value.ts";
 import { nameOfItem } from "../../../protocol/item-names.ts";
 import type { ItemInfo, ItemState } from "../../../protocol/results/workflow-results.ts";
 import type { RequestOf, ResponseOf } from "../../../protocol/verbs/requests.ts";
-import { type RunStep, isFinished } from "../../../protocol/verbs/workflow-verbs.ts";
+import { type RunStep, isFinished } from "../../../protocol/verbs/workflow-fields.ts";
 import { type CallName, attemptCountsIn, labelOfCall } from "../../../protocol/workflow-history.ts";
 import { runText } from "../../../protocol/workflow-names.ts";
 import { lostUndosOf } from "../retry/lost-undos.ts";

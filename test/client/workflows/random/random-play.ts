@@ -20,7 +20,7 @@ import {
   decodeHistory,
   firstRecord,
 } from "../../../../src/protocol/workflow-history.ts";
-import { isFinished } from "../../../../src/protocol/verbs/workflow-verbs.ts";
+import { isFinished } from "../../../../src/protocol/verbs/workflow-fields.ts";
 import { type Life, rewoundPlaces, type Run, type Start } from "./random-oracle.ts";
 import { never, WorkerProcess } from "./random-process.ts";
 import {
