@@ -67,7 +67,7 @@ suite("the last reserve", () => {
 
   for (const [name, bytes, count, minBytes] of [
     ["small results", 700, 500, Infinity],
-    ["results whose steps are on disk", 10_000, 100, 1_000],
+    ["results whose steps are on disk", 10_000, 100, 9_500],
   ] as const)
     test(`${name} stop at its end, until finished runs are removed`, async () => {
       await using world = await openWorld(1, { partitions: 1, values: { minBytes } });
@@ -78,7 +78,8 @@ suite("the last reserve", () => {
         await ctx.sleep("5s");
         const value = early ?? (await result());
         await ctx.step("last", () => 1);
-        return value;
+        // A larger result would go to disk too.
+        return value.slice(0, 9_000);
       });
       for (let at = 0; at < count; at++) await runs.start("a");
       await clock.advance("2s");
@@ -96,6 +97,19 @@ suite("the last reserve", () => {
       }
       assert.equal(removed, count);
     });
+
+  test("results that go to disk do not use it up", async () => {
+    await using world = await openWorld(1, { partitions: 1, values: { minBytes: 1_000 } });
+    const { node, db, runs, clock } = world;
+    runs.work(options, (ctx) => ctx.sleep("5s").then(() => text(10_000)));
+    for (let at = 0; at < 100; at++) await runs.start("a");
+    await clock.advance("2s");
+    await db.queue("filler").create();
+    while ((await codeOf(db.queue("filler").push(text(900)))) === "done");
+    await clock.advance("8s");
+    assert.equal((await runs.list({ state: "done", count: 100 })).length, 100);
+    assert.equal(node.workWatch.warning, undefined);
+  });
 
   test("a backup of an outage drains after a restore into more partitions", async () => {
     await using full = await openWorld(1, { partitions: 1 });

@@ -63,7 +63,8 @@ export async function attemptRounds({ tasks, perSecond, rollingRestarts }: Attem
     for (let at = 0; at < tasks; at += 1_000) await jobs.pushMany(numbers.slice(at, at + 1_000));
     for (let round = 0; round < rollingRestarts; round++) {
       for (const node of cluster.nodes) {
-        assert.equal((await node.end("SIGTERM")).code, 0);
+        const { code, stderr } = await node.end("SIGTERM");
+        assert.equal(code, 0, stderr.slice(-2_000));
         await node.start();
         await cluster.whole();
       }
@@ -80,7 +81,11 @@ export async function attemptRounds({ tasks, perSecond, rollingRestarts }: Attem
         .map((n) => [n, 3, `the handler answered 500: {"message":"task ${n} is poison"}`]),
     );
     assert.equal(done.size, tasks - dead.length);
-    assert.equal((await videos.count()).dead, 0);
+    const deadVideos = await videos.peek({ state: "dead" });
+    assert.deepEqual(
+      deadVideos.map(({ failures }) => failures),
+      [],
+    );
     assert.ok(counts.throttled > 0, "the handler has throttled");
     return `All held: ${done.size} tasks done, ${doneInRestarts} of them by the end of ${rollingRestarts * 3} restarts; the ${dead.length} poison tasks dead; ${counts.throttled} answers of 429`;
   } finally {
