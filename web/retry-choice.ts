@@ -1,7 +1,7 @@
 /** Decides which calls the console's retry dialog offers, and which of them begin ticked. */
 import { type DryRun, isSameRun } from "../src/protocol/retry-preview.ts";
 import type { ResponseOf } from "../src/protocol/verbs/requests.ts";
-import type { RunStep } from "../src/protocol/verbs/workflow-verbs.ts";
+import type { RunStep } from "../src/protocol/verbs/workflow-fields.ts";
 
 type Run = Pick<ResponseOf<"workflow.get">, "workflow" | "id" | "steps" | "failedCalls">;
 

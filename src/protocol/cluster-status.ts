@@ -3,7 +3,7 @@ import { type ValuesOf, choice, count, flag, list, object, text } from "./verbs/
 import { counts as taskCounts } from "./verbs/queue-fields.ts";
 import { scheduleVerbs } from "./verbs/schedule-verbs.ts";
 import { sessionVerbs } from "./verbs/session-verbs.ts";
-import { runCounts, workflow } from "./verbs/workflow-fields.ts";
+import { runCounts, workflow as workflowName } from "./verbs/workflow-fields.ts";
 
 /** Why a replica is not healthy. `disconnected`: it has no direct link to its leader. */
 export const replicaProblems = [
@@ -128,7 +128,7 @@ const kindStatus = {
 };
 
 const workflowStatus = {
-  workflow,
+  workflow: workflowName,
   ...runCounts,
   due: count("due runs that no worker has taken"),
   overdueMs,

@@ -1,6 +1,6 @@
 /** A list of a run's calls to tick, with a filter for long ones. */
 import { useState } from "preact/hooks";
-import type { RunStep } from "../../src/protocol/verbs/workflow-verbs.ts";
+import type { RunStep } from "../../src/protocol/verbs/workflow-fields.ts";
 import { State } from "../parts/value.tsx";
 import { labelOf } from "../retry-choice.ts";
 import { countText } from "../text.ts";

@@ -1,6 +1,6 @@
 /** The pages below a run: the items of a map, and one item with its calls. */
 import { stateText } from "../../src/protocol/map-texts.ts";
-import { type RunStep, itemStates } from "../../src/protocol/verbs/workflow-verbs.ts";
+import { type RunStep, itemStates } from "../../src/protocol/verbs/workflow-fields.ts";
 import { type Address, href, oneOf } from "../address.ts";
 import { DialogAction } from "../parts/action.tsx";
 import { Card, Empty, Facts, Loaded, Missing, Notice, Tabs, Title } from "../parts/layout.tsx";

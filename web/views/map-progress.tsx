@@ -6,7 +6,7 @@ import {
   stateText,
 } from "../../src/protocol/map-texts.ts";
 import type { NamedRun } from "../../src/protocol/retry-preview.ts";
-import type { RunStep } from "../../src/protocol/verbs/workflow-verbs.ts";
+import type { RunStep } from "../../src/protocol/verbs/workflow-fields.ts";
 import { Find } from "../parts/search.tsx";
 import { countText, counted } from "../text.ts";
 import { ItemTable, itemHref, itemsHref } from "./item-table.tsx";

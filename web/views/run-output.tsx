@@ -1,6 +1,6 @@
 /** What the steps of a run emit, as it arrives. Discarded attempts disappear. */
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
-import { isOpenRun } from "../../src/protocol/verbs/workflow-verbs.ts";
+import { isOpenRun } from "../../src/protocol/verbs/workflow-fields.ts";
 import { isNotFound, needsToken } from "../http.ts";
 import { type Output, noOutput, withEvents } from "../output-blocks.ts";
 import { Badge, Empty } from "../parts/layout.tsx";

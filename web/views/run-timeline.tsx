@@ -1,6 +1,6 @@
 /** The steps of a run in time, with buttons to go back to them. */
 import { nestedSteps } from "../../src/protocol/nested-steps.ts";
-import { type RunStep, isFinished } from "../../src/protocol/verbs/workflow-verbs.ts";
+import { type RunStep, isFinished } from "../../src/protocol/verbs/workflow-fields.ts";
 import { href } from "../address.ts";
 import { useFeature, useNowMs } from "../node-context.ts";
 import { Action, DialogAction } from "../parts/action.tsx";

@@ -2,7 +2,7 @@
 import { itemPrefixOf } from "../../src/protocol/map-texts.ts";
 import type { RunningStep } from "../../src/protocol/results/workflow-results.ts";
 import { isAwaited, obstacleTexts } from "../../src/protocol/nested-steps.ts";
-import { type RunStep, isFinished, isOpenRun } from "../../src/protocol/verbs/workflow-verbs.ts";
+import { type RunStep, isFinished, isOpenRun } from "../../src/protocol/verbs/workflow-fields.ts";
 import { href } from "../address.ts";
 import { useFeature } from "../node-context.ts";
 import { Action, DialogAction } from "../parts/action.tsx";

@@ -1,6 +1,6 @@
 /** The list of workflows, and the runs of one workflow. */
 import type { WorkflowStatus } from "../../src/protocol/cluster-status.ts";
-import { runStates } from "../../src/protocol/verbs/workflow-verbs.ts";
+import { runStates } from "../../src/protocol/verbs/workflow-fields.ts";
 import { type Address, href, oneOf } from "../address.ts";
 import { useStatus } from "../node-context.ts";
 import { Action } from "../parts/action.tsx";
