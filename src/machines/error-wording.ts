@@ -209,6 +209,11 @@ const refusals = {
     text: (workflow: string, id: string, count: number, bytes: number, maxBytes: number) =>
       `${runText({ workflow, id })} cannot go back: its history would have ${count} records of ${bytes} bytes; ${maxBytes === 0 ? "no maxBytes allows that, so cancel the run" : `the limits are ${recordsLimit(maxBytes)} and ${maxBytes}; deploy a higher maxBytes first`}`,
   },
+  rewindItems: {
+    code: "SESSIONTOOLONG",
+    text: (workflow: string, id: string, items: number, count: number, bytes: number) =>
+      `${runText({ workflow, id })} cannot go back: it would start ${items} items again, and each needs ${limits.itemAllowanceBytes} bytes and ${limits.itemAllowanceCount} records; its history would have ${bytes} of at most ${limits.historyMaxBytes} bytes, and ${count} of ${limits.historyCapacityCount} records; repeat fewer calls, or cancel the run and start a new one`,
+  },
   rewindFull: {
     code: "SESSIONTOOLONG",
     text: (workflow: string, id: string, count: number, bytes: number, maxBytes: number) =>

@@ -17,6 +17,7 @@ const sizes = [
   "historyMaxBytes",
   "historyCapacityBytes",
   "historyCapacityCount",
+  "historyReserveCount",
   "historyNotesBytes",
   "historyNotesCount",
   "historyRecordsMaxCount",
@@ -104,6 +105,37 @@ suite("a map whose results grow", () => {
 });
 
 suite("several large maps", () => {
+  scaledTest("going back is refused unless the repeated items fit", "step", async (w) => {
+    w.bank.resultBytes = 380;
+    await w.deploy((ctx) => payAll(w, ctx).then(() => ctx.waitFor("go")), { as });
+    await w.start();
+    let refusal: Error | undefined;
+    let rounds = 0;
+    while (refusal === undefined) {
+      const { state, error } = await w.settled();
+      assert.deepEqual(
+        [state, error, w.paid().length],
+        ["waiting", undefined, ++rounds * people.length],
+      );
+      refusal = await w.runs.retry("r", { from: "pay" }).then(
+        () => undefined,
+        (thrown: Error) => thrown,
+      );
+    }
+    assert.ok(rounds > 1, refusal.message);
+    assert.match(refusal.message, /would start \d+ items again/);
+    await assert.rejects(w.runs.retry("r", { from: "pay", dryRun: true }), {
+      message: refusal.message,
+    });
+    await w.runs.retry("r", { from: `pay/${key(0)}` });
+    assert.deepEqual(
+      [(await w.settled()).state, w.paid().length],
+      ["waiting", rounds * people.length + 1],
+    );
+    await w.runs.cancel("r");
+    assert.deepEqual([(await w.settled()).state, w.refunded()], ["cancelled", people]);
+  });
+
   scaledTest("maps that cannot fit together are refused before any work", "step", async (w) => {
     await w.deploy((ctx) => Promise.all([1, 2, 3].map(() => payAll(w, ctx))), { as });
     const { error } = await w.start();

@@ -2,7 +2,7 @@
 import { must } from "../../../base/assert.ts";
 import { limits } from "../../../base/limits.ts";
 import { present } from "../../../base/present.ts";
-import { recordsLimit } from "../../../protocol/history-limits.ts";
+import { type HistorySize, recordsLimit } from "../../../protocol/history-limits.ts";
 import { type HistoryEvent, encodeEvent, labelOfCall } from "../../../protocol/workflow-history.ts";
 import { storedRefusal } from "../../error-wording.ts";
 import type { ErrorOutcome } from "../../outcome.ts";
@@ -58,6 +58,10 @@ export function checkedRewind(
   const { maxBytes } = tables.workflows.settings(run.kind);
   const count = session.recordsCount + 1;
   const bytes = session.bytes + recordOf(rewind, atMs).length;
+  // A map that ran out of space midway would have lost the undos of its first execution.
+  const itemsCount = rewind.repeated.filter(({ latest }) => latest?.type === "item").length;
+  if (itemsCount > 0 && !holdsItems({ count, bytes }, itemsCount))
+    return storedRefusal("rewindItems", workflow, id, itemsCount, count, bytes);
   if (count < limits.historyRecordsMaxCount && bytes < maxBytes) return rewind;
   if (hasFeature(tables, "largeHistories")) {
     // Only a worker knows the limit of a run with maps. The rest of the capacity is for a cancel.
@@ -88,6 +92,13 @@ export function resumedRewind(tables: RunTables, run: RunRow): Rewind {
 
 export function recordOf({ event }: Rewind, atMs: number): Buffer {
   return Buffer.from(encodeEvent({ event: "rewind", atMs, ...event }));
+}
+
+function holdsItems({ count, bytes }: HistorySize, itemsCount: number): boolean {
+  return (
+    bytes + itemsCount * limits.itemAllowanceBytes <= limits.historyMaxBytes &&
+    count + itemsCount * limits.itemAllowanceCount <= limits.historyCapacityCount
+  );
 }
 
 function checkedByCause(
