@@ -38,7 +38,9 @@ export async function runRepl(flags: ReplFlags): Promise<void> {
   const { command } = flags;
   const isTerminal = command === undefined && process.stdin.isTTY && process.stdout.isTTY;
   const news = new ClusterMessages();
-  const client = await connectSender({ ...flags, address: addressOf(flags) }, "truba-repl", news);
+  const client = await connectSender({ ...flags, address: addressOf(flags) }, "truba-repl", {
+    news,
+  });
   try {
     if (isTerminal) await atTerminal(client, news);
     else process.exitCode = await fromPipe(client, command);
