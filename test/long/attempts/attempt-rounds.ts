@@ -45,7 +45,8 @@ export async function attemptRounds({ tasks, perSecond, rollingRestarts }: Attem
     );
   });
   const handler = `http://127.0.0.1:${await listenLocally(server)}/`;
-  await using cluster = new ProcessCluster({ flags: ["--shutdown-seconds", "4s"] });
+  // The long task uses half of this time, and a leadership transfer and the clients up to 1.6 s.
+  await using cluster = new ProcessCluster({ flags: ["--shutdown-seconds", "10s"] });
   const directory = cluster.directory.path;
   writeFileSync(join(directory, "truba.yaml"), JSON.stringify({ queues: { jobs: { handler } } }));
   try {
