@@ -1152,6 +1152,8 @@ export const limits = {
   sharedRefusedRetryMs: 60_000,
   /** After its timeout, `db.archived()` waits this long for the owner to name the lag. */
   sharedLagAnswerMs: 500,
+  /** How long a stop waits for the old owner's stop and the next one's start, before that counts as an absent node. */
+  sharedTakeoverMaxMs: 30_000,
   /** A process warns when its shared directory has had no owner for this long. */
   sharedWaitWarnMs: 10_000,
   /** The period in which an embedded node without a logger counts its lines. */

@@ -167,7 +167,7 @@ export class Caller {
     this.random = parts.random;
     this.logger = unfailingLogger(parts.logger ?? consoleLogger);
     this.stalls = new Stalls(parts.clock);
-    this.stopWait = new StopWait(parts.clock, () => this.retryNow());
+    this.stopWait = new StopWait(parts.clock, parts.channel, () => this.retryNow());
     this.isolation = new Isolation(parts.clock, this.logger);
     this.runIds = new RunIds(parts.random);
     this.#timeoutMs = parts.timeoutMs;

@@ -5,9 +5,11 @@
  */
 import { limits } from "../base/limits.ts";
 import type { Clock, Timer } from "../base/time/clock.ts";
+import type { Channel } from "../protocol/channel.ts";
 
 export class StopWait {
   readonly #clock: Clock;
+  readonly #channel: Pick<Channel, "isNodeComing">;
   readonly #retryNow: () => void;
   /** How long stops have waited since the last successful write. */
   #waitedMs = 0;
@@ -16,8 +18,9 @@ export class StopWait {
   #isClosed = false;
 
   /** `retryNow` ends the client's back-offs, which could miss a node that returns in time. */
-  constructor(clock: Clock, retryNow: () => void) {
+  constructor(clock: Clock, channel: Pick<Channel, "isNodeComing">, retryNow: () => void) {
     this.#clock = clock;
+    this.#channel = channel;
     this.#retryNow = retryNow;
   }
 
@@ -62,6 +65,8 @@ export class StopWait {
     if (gapMs > limits.clientStopMaxMs) this.#waitedMs = 0;
     // No response could be read during a stall of this process.
     this.#waitedMs += Math.min(gapMs, limits.clientStopRetryMs);
+    // A deploy stops all processes at once, and the last ones need a takeover for their results.
+    if (this.#channel.isNodeComing?.() === true) this.#waitedMs = 0;
     this.#retryNow();
     return this.#waitedMs;
   }

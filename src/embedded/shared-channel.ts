@@ -74,6 +74,10 @@ export class SharedChannel extends RespChannel {
     return this.#folder.explainSilence();
   }
 
+  isNodeComing(): boolean {
+    return this.#folder.isChangingOwner;
+  }
+
   giveUp(): void {
     this.#folder.abandonDatabase();
   }

@@ -70,6 +70,15 @@ export class SharedFolder {
     return this.#ownership !== undefined;
   }
 
+  /** Nobody listens, but the lock is held by an owner that is stopping or starting. */
+  get isChangingOwner(): boolean {
+    const { own, clock } = this.#parts;
+    const gap = this.#gap;
+    if (own === undefined || gap === undefined) return false;
+    if (gap.error !== undefined && !isLocked(gap.error)) return false;
+    return clock.monotonicMs() - gap.sinceMs < limits.sharedTakeoverMaxMs;
+  }
+
   /**
    * Resolves when the directory has an owner. Rejects with the errors of `Node.open`, or after
    * `timeoutMs` with DATALOCKED, or with NOCONNECTION if this process is only a client. It
@@ -173,8 +182,7 @@ export class SharedFolder {
         }
       }
       if (gap.error instanceof ArchiveLocked) throw gap.error;
-      const isLocked = gap.error instanceof TrubaError && gap.error.code === "DATALOCKED";
-      if (gap.error !== undefined && !isLocked) throw gap.error;
+      if (gap.error !== undefined && !isLocked(gap.error)) throw gap.error;
       const record = directory.restoringRecord;
       if (record !== undefined && record !== gap.restoringRecord && !this.#hasOpened) {
         // Only a heartbeat extends the wait, since the owner may be dead or paused.
@@ -183,7 +191,8 @@ export class SharedFolder {
         this.#maybeWarn(restoring(directory));
       }
       if (nowMs >= endMs && record !== undefined) throw restoring(directory);
-      if (nowMs >= endMs) throw isLocked ? notShared(directory, gap.error) : noOwner(directory);
+      if (nowMs >= endMs)
+        throw isLocked(gap.error) ? notShared(directory, gap.error) : noOwner(directory);
       await delay(clock, Math.min(lockEveryMs / 5, endMs - nowMs));
     }
   }
@@ -218,6 +227,10 @@ export class SharedFolder {
     });
     return (this.#change = tracked);
   }
+}
+
+function isLocked(error: unknown): boolean {
+  return error instanceof TrubaError && error.code === "DATALOCKED";
 }
 
 function notShared(directory: SharedDirectory, locked: unknown): TrubaError {

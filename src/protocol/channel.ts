@@ -171,6 +171,8 @@ export interface Channel {
   onTimeJump?(listener: () => void): void;
   /** Ends the back-off before the next attempt to connect, if there is one. */
   reconnectNow?(): void;
+  /** Whether the node is known to be on its way, as in a takeover, so that a stop keeps waiting. */
+  isNodeComing?(): boolean;
   /** Called before `close` if the client has waited in vain, so that its own node does not too. */
   giveUp?(): void;
   /** Releases held tasks and sessions without counting the delivery, unless they are detached. */

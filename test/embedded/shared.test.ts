@@ -6,11 +6,14 @@ import assert from "node:assert/strict";
 import * as fs from "node:fs";
 import { dirname, join } from "node:path";
 import { suite, test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { brotliDecompressSync } from "node:zlib";
+import { withLimits } from "../../simulator/cluster/small-limits.ts";
 import { maxLevel } from "../../src/base/feature-level.ts";
 import { limits } from "../../src/base/limits.ts";
 import { silentLogger } from "../../src/base/logger.ts";
 import { connect, type EmbeddedTruba, open, type OpenOptions, session } from "../../src/index.ts";
+import { Node } from "../../src/node/node.ts";
 import { Gate, pluck, refusal, until } from "../support/checks.ts";
 import { noTasks } from "../client/ways.ts";
 import { freePort, TemporaryDirectory } from "../support/resources.ts";
@@ -185,4 +188,67 @@ suite("a shared directory", () => {
       await using next = await open(folder.path);
       assert.deepEqual(await next.queue("default").count(), noTasks);
     });
+});
+
+suite("a deploy that stops all processes of a shared directory", () => {
+  /** The owner closes under a running handler, whose worker then stops. Returns its errors. */
+  async function deploy(
+    folder: Folder,
+    beforeClose: () => void,
+    stopped?: Gate,
+  ): Promise<unknown[]> {
+    const owner = await folder.open();
+    const db = await folder.open();
+    const gate = new Gate();
+    const errors: unknown[] = [];
+    await db.queue("default").push("mail");
+    const onError = (error: unknown): void => void errors.push(error);
+    const worker = db.queue("default").work({ onError }, () => gate.opened);
+    await until(() => worker.inHand === 1);
+    beforeClose();
+    const closed = owner.close();
+    await until(() => !fs.existsSync(join(folder.path, "truba.sock")));
+    gate.open();
+    await worker.stop();
+    stopped?.open();
+    await Promise.all([db.close(), closed]);
+    return errors;
+  }
+
+  const briefStops = { clientStopMaxMs: 1_600, closeGraceMs: 1 };
+
+  for (const [slow, target, method] of [
+    ["the old owner's stop", Node.prototype, "stop"],
+    ["the new owner's start", Node, "open"],
+  ] as const)
+    test(`repeats no work if ${slow} outlasts the wait for an absent node`, async (t) => {
+      using folder = new Folder();
+      const slowDown = (): void => {
+        const real = target[method];
+        const late = async function (this: unknown, ...given: unknown[]) {
+          await sleep(2 * briefStops.clientStopMaxMs);
+          return real.apply(this, given);
+        };
+        t.mock.method(target, method, late, { times: 1 });
+      };
+      assert.deepEqual(await withLimits(briefStops, () => deploy(folder, slowDown)), []);
+      await using db = await folder.open();
+      assert.deepEqual(await db.queue("default").count(), noTasks);
+    });
+
+  test("reports the unconfirmed work if the old owner never releases the directory", async (t) => {
+    using folder = new Folder();
+    const limit = { ...briefStops, sharedTakeoverMaxMs: 600 };
+    const reported = new Gate();
+    const { stop } = Node.prototype;
+    const hang = (): void => {
+      const late = async function (this: Node) {
+        await reported.opened;
+        return stop.call(this);
+      };
+      t.mock.method(Node.prototype, "stop", late, { times: 1 });
+    };
+    const errors = await withLimits(limit, () => deploy(folder, hang, reported));
+    assert.match(String(errors[0]), /has stopped before the node confirmed its work/);
+  });
 });
