@@ -15,7 +15,7 @@ export function namedPath(directory: string): string {
 export function unusedSibling(
   files: Names,
   directory: string,
-  suffix: "recovered" | "restored" | "old",
+  suffix: "recovered" | "old",
 ): string {
   const first = `${namedPath(directory)}-${suffix}`;
   let path = first;

@@ -1,11 +1,5 @@
 /** The next step after a start has found damage. docs/operations/runbook.md has the same steps. */
-import {
-  moveAsideCommand,
-  recoverCommand,
-  advisesTrubaCommand,
-  runAdvice,
-  unusedSibling,
-} from "../base/advised-commands.ts";
+import { advisesTrubaCommand, moveAsideCommand, recoverCommand } from "../base/advised-commands.ts";
 import type { Environment } from "../base/environment.ts";
 import { TrubaError, systemErrorCode } from "../base/errors.ts";
 import type { FileSystem } from "../base/files/file-system.ts";
@@ -38,8 +32,8 @@ export function withDamageRemedy(
       ? "Check the disk, and start again"
       : "If a file was moved, put it back and start again",
     ...(mayRejoin(files, directory) ? [rejoin] : []),
-    ...(archive && !archive.awaitsBase ? [restoreText(files, directory, archive.url)] : []),
-    `Otherwise ${recoverText(files, directory)}`,
+    // A restore from the archive would drop the intact writes that the archive lacks.
+    `Otherwise ${recoverText(files, directory)}${archive && !archive.awaitsBase ? ` --with ${shellWord(archive.url)}` : ""}`,
   ];
   const message = steps.join(". ");
   return isDamage
@@ -56,16 +50,11 @@ function recoverText(files: FileSystem, directory: string): string {
   return `see what can be saved with: ${recoverCommand(files, directory)}`;
 }
 
-function restoreText(files: FileSystem, directory: string, url: string): string {
-  const target = shellWord(unusedSibling(files, directory, "restored"));
-  const advice = runAdvice(`truba restore ${shellWord(url)} --data ${target}`);
-  const access = url.startsWith("s3:")
-    ? " with the store's keys and --archive-endpoint, if any"
-    : "";
-  return `To restore a single node from its archive, ${advice}${access}, check the time that it prints, and start there once with --archive-claim (claim: true in the library)`;
-}
-
-function storedArchive(environment: Environment, directory: string): StoredState | undefined {
+/** What the directory remembers of its archive, if it has one. */
+export function storedArchive(
+  environment: Environment,
+  directory: string,
+): StoredState | undefined {
   try {
     const { current } = new ArchiveState({ ...environment, logger: silentLogger }, directory);
     return current.url === "" ? undefined : current;

@@ -32,7 +32,7 @@ import { type RestoreOptions, type Restored, restoreBackup } from "./restore.ts"
 import { unknownClusterId } from "./salvaged-identity.ts";
 import { SourceDisk } from "./source-disk.ts";
 import { checkCounts } from "./split.ts";
-import { type Survivor, survivingBackup, survivingFolder } from "./survivors.ts";
+import { type BackupSource, type Survivor, survivingBackup, survivingFolder } from "./survivors.ts";
 
 export interface RecoverOptions extends Pick<
   RestoreOptions,
@@ -41,8 +41,8 @@ export interface RecoverOptions extends Pick<
   readonly folder: StoppedDirectory;
   /** The data directories of other survivors. */
   readonly folders?: readonly StoppedDirectory[] | undefined;
-  /** Paths of backups of other survivors. */
-  readonly backups?: readonly string[] | undefined;
+  /** Backups of other survivors, or their paths. */
+  readonly backups?: readonly (BackupSource | string)[] | undefined;
   /** The partitions that start empty. It must list exactly those without an intact replica. */
   readonly emptyPartitions?: readonly number[] | undefined;
   /** The new data directory, which must be empty and locked. If absent, nothing is written. */
@@ -100,9 +100,10 @@ export async function recoverCluster(
   // The order matters: among equally up-to-date replicas, the first is used.
   const survivors: Survivor[] = [];
   try {
-    for (const path of backups) {
-      progress.begin(`Reading ${path}`);
-      survivors.push(await survivingBackup(environment, path, progress.read));
+    for (const given of backups) {
+      const backup = typeof given === "string" ? { path: given, file: given } : given;
+      progress.begin(`Reading ${backup.path}`);
+      survivors.push(await survivingBackup(environment, backup, progress.read));
       mustBeOneCluster([...named, ...survivors], "a backup");
     }
     for (const [at, each] of [folder, ...folders].entries()) {

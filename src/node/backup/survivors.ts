@@ -28,6 +28,12 @@ import type { SourceDisk } from "./source-disk.ts";
 /** A backup does not show how far its cluster has got since, so it has no `isCut`. */
 export type SurvivingReplica = Pick<SalvagedPartition, "part"> & Partial<SalvagedPartition>;
 
+/** A backup file. `path` names its origin, such as the archive from which it was made. */
+export interface BackupSource {
+  readonly path: string;
+  readonly file: string;
+}
+
 export interface Survivor {
   readonly path: string;
   readonly cluster: Omit<BackupHeader, "createdAtMs" | "estimatedBytes">;
@@ -80,10 +86,10 @@ export async function survivingFolder(
  */
 export async function survivingBackup(
   { files }: Environment,
-  path: string,
+  { path, file }: BackupSource,
   onRead: (bytes: number) => void,
 ): Promise<Survivor> {
-  const handle = files.openSync(path, "read");
+  const handle = files.openSync(file, "read");
   const reader = new BackupReader();
   const partitions: (ExportedPartition & FilesInBackup)[] = [];
   const documents: ExportedDocument[] = [];

@@ -93,23 +93,71 @@ suite("programs with an archive", { skip: notBuilt }, () => {
     assert.deepEqual([place.warnings, repl.stderr], [[], ""]);
   });
 
-  test("the tools accept the directory, and the advice for its damage restores it", async () => {
+  test("the tools accept the directory", async () => {
     using place = new Place();
-    await using db = await place.open();
-    await db.queue("default").push("one");
-    await db.close();
+    await (await place.open()).close();
     for (const command of ["verify", "backup saved.backup", "recover --to recovered"]) {
       const { stdout, stderr } = await place.shell(`${command} --data data`);
       assert.doesNotMatch(stdout + stderr, /archive\.state/);
     }
-    fs.rmSync(join(place.data, "wal"), { recursive: true });
+  });
+
+  /** Follows the advice of a refused start, and returns the recovered database. */
+  async function recovered(place: Place) {
     const { message } = await refusal(place.open());
-    await place.shell(must(/run "truba (restore [^"]+)"/.exec(message)?.[1], message));
-    const archive = { url: place.url, claim: true };
-    await using restored = await place.open({ archive }, "data-restored");
-    await restored.queue("default").push("two");
-    await restored.archived();
+    const plan = await place.shell(must(/truba (recover .*)$/.exec(message)?.[1], message));
+    assert.doesNotMatch(plan.stdout, /lost a value/);
+    const done = await place.shell(must(/truba (recover .*-loss)$/m.exec(plan.stdout)?.[1]));
+    assert.match(done.stdout, /start it once with --archive-claim/);
+    return place.open({ archive: { url: place.url, claim: true } }, "data-recovered");
+  }
+
+  test("the advice for a lost log brings the archived writes back", async () => {
+    using place = new Place();
+    await using db = await place.open();
+    await db.queue("default").push("one");
+    await db.close();
+    fs.rmSync(join(place.data, "wal"), { recursive: true });
+    await using again = await recovered(place);
+    await again.queue("default").push("two");
+    await again.archived();
     assert.equal(await place.archivedTasks(), 2);
+  });
+
+  test("the advice for a lost value file also keeps the writes that the archive lacks", async () => {
+    using place = new Place();
+    const [wal, large] = [join(place.data, "wal"), "v".repeat(1_000_000)];
+    const valueFile = () => fs.readdirSync(wal).find((name) => /\.(val|pack)$/.test(name));
+    await using db = await place.open();
+    const count = 20;
+    for (let pushed = 0; pushed < count; pushed++) await db.queue("default").push(large);
+    await db.archived();
+    // A backup writes the checkpoint that turns the first segment into a value file.
+    for await (const chunk of db.backup()) void chunk;
+    await eventually(() => valueFile() !== undefined);
+    await db.close();
+    await using unarchived = await place.open({ archive: undefined });
+    await unarchived.queue("default").push("late");
+    await unarchived.close();
+    fs.rmSync(join(wal, must(valueFile())));
+    await using again = await recovered(place);
+    const texts = [];
+    for (let task; (task = await again.queue("default").pop());) texts.push(task.text());
+    assert.deepEqual(texts, [...Array(count).fill(large), "late"]);
+  });
+
+  test("recover offers to go on without an archive that cannot be read", async () => {
+    using place = new Place();
+    await (await place.open()).close();
+    for (const name of fs.readdirSync(join(place.url, "parts")))
+      fs.writeFileSync(join(place.url, "parts", name), "damaged");
+    const words = "recover --data data --to new --with archive".split(" ");
+    const { code, stderr } = await run(words, { directory: place.path });
+    assert.equal(code, 1);
+    assert.match(
+      stderr,
+      /cannot use the archive .*without it:\n  truba recover --data data --to new\n/,
+    );
   });
 });
 

@@ -8,6 +8,7 @@ import { openStore } from "../../../base/objects/open-store.ts";
 import { shellWord } from "../../../base/shell-word.ts";
 import { shown } from "../../../base/shown-value.ts";
 import type { Clock } from "../../../base/time/clock.ts";
+import { folders } from "../../../node/archive/archive-format.ts";
 import { timeMsOf } from "../../../protocol/moment.ts";
 import { badUsage } from "../../command-failure.ts";
 import { archiveStoreOf } from "../../config/archive-options.ts";
@@ -47,6 +48,11 @@ export function isArchive(source: string, flags: ArchiveFlags): boolean {
   );
 }
 
+/** Tells an archive from a data directory, which may have lost any of its files. */
+export function isArchivePlace(source: string): boolean {
+  return isRemote(source) || existsSync(join(source, folders.bases));
+}
+
 /** Throws TrubaError BADCONFIG. */
 export function storeOfArgument(url: string, values: OptionValues, clock: Clock): ObjectStore {
   // The configured S3 settings must not prevent reading a local copy of the bucket.
@@ -70,7 +76,7 @@ export function atMsOf({ at }: ArchiveFlags): number | undefined {
 }
 
 /** Includes mistyped URLs, for which the store has the better message. */
-function isRemote(source: string): boolean {
+export function isRemote(source: string): boolean {
   return (
     /^(?!file:)([a-z][a-z\d+.-]+:\/|s3:|s3;?\/\/)/i.test(bareText(source)) && !existsSync(source)
   );

@@ -90,7 +90,7 @@ export function addBackupCommands(program: Command): void {
     .description("save what is intact in a damaged data directory, or after the loss of a majority")
     .requiredOption("-d, --data <DIR>", "data directory of a stopped node; never modified")
     .requiredOption("--to <DIR>", "empty directory for the recovered data")
-    .option("--with <FILE...>", "backups, or data directories of other surviving nodes")
+    .option("--with <FILE...>", "backups, archives, or data directories of other surviving nodes")
     .option(
       "--empty-partitions <LIST>",
       "give up these partitions, which no survivor has, and start them empty: 2,5",
@@ -105,7 +105,7 @@ export function addBackupCommands(program: Command): void {
       "after",
       "\nThe connection options are used to check whether the old members are still running.",
     );
-  withConnectionFlags(withShapeFlags(recover)).action(async (options) => {
+  withConnectionFlags(withStoreFlags(withShapeFlags(recover))).action(async (options) => {
     const { runRecover } = await import("./recover.ts");
     await runRecover(options);
   });

@@ -3,9 +3,10 @@ import { existsSync, statSync } from "node:fs";
 import { moveAsideCommand, namedPath } from "../../../base/advised-commands.ts";
 import { shellWord } from "../../../base/shell-word.ts";
 import type { ConnectionFlags } from "../../connection-flags.ts";
+import type { ArchiveFlags } from "./archive-argument.ts";
 import type { ShapeFlags } from "./restore-shape.ts";
 
-export interface RecoverFlags extends ConnectionFlags, ShapeFlags {
+export interface RecoverFlags extends ConnectionFlags, ShapeFlags, Omit<ArchiveFlags, "at"> {
   readonly data: string;
   readonly to: string;
   readonly with?: readonly string[];
@@ -19,6 +20,9 @@ const printedFlags = [
   "data",
   "to",
   "with",
+  "archiveEndpoint",
+  "archiveRegion",
+  "archiveCredentialsFile",
   "emptyPartitions",
   "partitions",
   "members",

@@ -10,10 +10,13 @@ import { type RecoverFlags, exchangeLine, recoverLine } from "./recover-command.
 import type { OldMember } from "./recover-probe.ts";
 import { listenText, shapeOf, shareText } from "./restore-shape.ts";
 
+const claimText =
+  "To continue its archive, start it once with --archive-claim (claim: true in the library).\n";
+
 export function reportText(
   recovery: Recovery,
   flags: RecoverFlags,
-  members: readonly OldMember[],
+  { members, hasArchive }: { readonly members: readonly OldMember[]; readonly hasArchive: boolean },
 ): string {
   const isAlone = members.length <= 1;
   const sections = [
@@ -22,6 +25,7 @@ export function reportText(
     damageText(recovery, flags),
     lossText(recovery),
     flags.acceptDataLoss ? doneText(recovery, flags, isAlone) : dryRunText(flags, isAlone),
+    flags.acceptDataLoss && hasArchive ? claimText : "",
   ];
   return sections.filter((text) => text !== "").join("\n");
 }
@@ -94,7 +98,7 @@ Create the lost queues and schedules again. ${kept} are kept.
 
 function dryRunText(flags: RecoverFlags, isAlone: boolean): string {
   const advice = isAlone
-    ? "If you have a backup, even an old one, add it with --with: it supplies only what is missing."
+    ? "If you have an archive or a backup, even an old one, add it with --with: it supplies only what is missing."
     : `Writes missing from the sources above will be lost.
 If a majority of the old nodes can start again, start them instead: that loses nothing.
 Otherwise stop all old nodes, and add each other survivor's data directory or backup with --with.`;

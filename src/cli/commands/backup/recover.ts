@@ -12,6 +12,8 @@ import type { StoppedDirectory } from "../../../node/backup/folder-backup.ts";
 import { newestIdentity, recoverCluster } from "../../../node/backup/recover.ts";
 import { RecoveryRefusal } from "../../../node/backup/recovery-refusal.ts";
 import { salvageIdentity } from "../../../node/backup/salvaged-identity.ts";
+import type { BackupSource } from "../../../node/backup/survivors.ts";
+import { storedArchive } from "../../../node/damage-remedy.ts";
 import { printWarnings, withCleanExit } from "./backup-progress.ts";
 import { CommandFailure, badUsage, badUsageExitCode } from "../../command-failure.ts";
 import { findDataDirectory } from "../data-directory.ts";
@@ -19,6 +21,8 @@ import { cellText } from "../../output.ts";
 import { pathArgument } from "../../path-argument.ts";
 import { type RecoverFlags, recoverLine } from "./recover-command.ts";
 import { type OldMember, probeOldMembers } from "./recover-probe.ts";
+import { isArchivePlace, isRemote } from "./archive-argument.ts";
+import { archiveAsBackup } from "./recover-archive.ts";
 import { RecoverProgress } from "./recover-progress.ts";
 import { reportText } from "./recover-report.ts";
 import { shapeOf } from "./restore-shape.ts";
@@ -32,7 +36,7 @@ export async function runRecover(given: RecoverFlags): Promise<void> {
     ...given,
     data: findDataDirectory(given.data).path,
     to: pathArgument("--to", given.to),
-    with: (given.with ?? []).map((each) => pathArgument("--with", each)),
+    with: (given.with ?? []).map((each) => (isRemote(each) ? each : pathArgument("--with", each))),
   };
   const progress = new RecoverProgress(process.stderr);
   const text = await withCleanExit(() =>
@@ -50,8 +54,10 @@ async function recover(flags: CheckedFlags, progress: RecoverProgress): Promise<
   const shape = shapeOf(flags);
   const emptyPartitions = partitionList(flags.emptyPartitions);
   const environment = systemEnvironment();
-  const backups = flags.with.filter((other) => !statSync(other).isDirectory()).map(backupPath);
-  const paths = flags.with.filter((other) => !backups.includes(other));
+  const archives = flags.with.filter(isArchivePlace);
+  const local = flags.with.filter((other) => !archives.includes(other));
+  const files = local.filter((other) => !statSync(other).isDirectory()).map(backupPath);
+  const paths = local.filter((other) => !files.includes(other));
   mustDiffer([flags.data, ...paths]);
   checkTarget(flags, paths);
   const locks: ReadLock[] = [];
@@ -59,6 +65,8 @@ async function recover(flags: CheckedFlags, progress: RecoverProgress): Promise<
   const folders: StoppedDirectory[] = [];
   for (const other of paths) folders.push(await lockSurvivor(other, progress, locks));
   const members = await probeOldMembers(newestIdentity([folder, ...folders]), flags);
+  const backups: (BackupSource | string)[] = [...files];
+  for (const url of archives) backups.push(await archiveAsBackup(url, flags, progress));
   if (flags.acceptDataLoss) (await RestoreTarget.take(environment, flags.to)).begin();
   const recovery = await recoverCluster(environment, {
     ...shape,
@@ -79,7 +87,8 @@ async function recover(flags: CheckedFlags, progress: RecoverProgress): Promise<
   });
   progress.finish();
   printWarnings([...recovery.warnings, ...members.flatMap(warningsOf)].map(cellText));
-  return reportText(recovery, flags, members);
+  const hasArchive = storedArchive(environment, folder.path) !== undefined;
+  return reportText(recovery, flags, { members, hasArchive });
 }
 
 function withNextCommand(error: unknown, flags: CheckedFlags): unknown {
