@@ -1,6 +1,6 @@
 /**
  * The REPL's failover, notifications, retries and timeouts, in virtual time
- * (docs/reference/repl.md).
+ * (docs/reference/shell.md#the-repl).
  */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";

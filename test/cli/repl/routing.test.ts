@@ -1,4 +1,4 @@
-/** The REPL in a spread cluster (docs/reference/repl.md#failover). */
+/** The REPL in a spread cluster (docs/reference/shell.md#failover). */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";

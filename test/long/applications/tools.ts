@@ -71,7 +71,7 @@ export async function checkPnpm(): Promise<string> {
   await outside.install("pnpm@10");
   await outside.run(`git clone --quiet "${repository}" truba`);
   using project = new Project();
-  const commands = guideBlock("Installing with pnpm");
+  const commands = guideBlock("Installing with pnpm", "docs/reference/platforms.md");
   const install = project.start(commands.replaceAll("../truba", join(outside.path, "truba")), {
     PATH: `${outside.path}/node_modules/.bin:${process.env["PATH"]}`,
     XDG_CACHE_HOME: outside.path,

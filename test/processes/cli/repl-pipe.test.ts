@@ -1,4 +1,4 @@
-/** `truba repl` from a pipe and with -c: exact output and exit codes (docs/reference/repl.md). */
+/** `truba repl` from a pipe and with -c: exact output and exit codes (docs/reference/shell.md). */
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";

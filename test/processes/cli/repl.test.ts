@@ -12,7 +12,7 @@ import { noTerminal, PseudoTerminal } from "../../support/processes/pseudo-termi
 import { Place } from "../../support/processes/repl-place.ts";
 import { repository } from "../../support/repository.ts";
 
-// @inputs docs/reference/repl.md
+// @inputs docs/reference/shell.md
 
 const key = "0d5d3807-5fbf-4228-a657-5a091c4e497f";
 const value = `'{"name": "Chapayev's Mustache comb"}'`;
@@ -247,12 +247,12 @@ function unreadBytes(port: number): number {
 }
 
 /**
- * Returns the transcript in docs/reference/repl.md, and asserts that its commands are `dialogue`.
+ * Returns the transcript in docs/reference/shell.md, and asserts that its commands are `dialogue`.
  */
 function transcript(dialogue: readonly string[]): string {
-  const page = readFileSync(join(repository, "docs/reference/repl.md"), "utf8");
+  const page = readFileSync(join(repository, "docs/reference/shell.md"), "utf8");
   const found = /```\n\$ npx truba repl -H 127\.0\.0\.1 -P 8765\n([\s\S]*?)\n```/.exec(page);
-  const text = must(found?.[1], "docs/reference/repl.md holds the transcript");
+  const text = must(found?.[1], "docs/reference/shell.md holds the transcript");
   const typed = [...text.matchAll(/^> (.+)$/gm)].map(([, line]) => line);
   assert.deepEqual(typed, dialogue);
   return text;

@@ -1,4 +1,4 @@
-/** Runs a node behind nginx, configured as in docs/operations/behind-a-proxy.md. */
+/** Runs a node behind nginx, configured as in docs/operations/security.md#behind-a-proxy. */
 import assert from "node:assert/strict";
 import { type ChildProcess, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
@@ -12,9 +12,9 @@ import { notBuilt, anyPort, missing, ServerProcess } from "../../support/process
 import { repository } from "../../support/repository.ts";
 import { freePort, TemporaryDirectory } from "../../support/resources.ts";
 
-// @inputs docs/operations/behind-a-proxy.md
+// @inputs docs/operations/security.md
 
-const page = readFileSync(join(repository, "docs/operations/behind-a-proxy.md"), "utf8");
+const page = readFileSync(join(repository, "docs/operations/security.md"), "utf8");
 const location = /```nginx\n([^]*?)```/.exec(page)?.[1] ?? "";
 const map = /`(map \$http_upgrade [^`]*)`/.exec(page)?.[1] ?? "";
 
