@@ -77,15 +77,14 @@ const taskStates = ["gone", "waiting", "delayed", "leased", "leased, last delive
 function taskThatIs(state: string, event: string): TaskStory {
   const world = new QueueWorld();
   const ms = (words: string): number => (event === words ? shortMs : longMs);
-  world.create({ queue: "q", leaseMs: ms("the time of its lease is over"), maxDeliveries: 2 });
-  const task = world.push({ queue: "q", expiryMs: ms("its expiry is over") });
+  world.create({ queue: "q", leaseMs: ms("its lease expires"), maxDeliveries: 2 });
+  const task = world.push({ queue: "q", expiryMs: ms("its expiry passes") });
   const pop = (): Lease => world.popOne("q", alice);
   let last = pop();
   const again = { uncounted: true };
   if (state === "gone") world.ack("q", last);
   else if (state === "waiting") world.nack("q", last, again);
-  else if (state === "delayed")
-    world.nack("q", last, { ...again, delayMs: ms("its delay is over") });
+  else if (state === "delayed") world.nack("q", last, { ...again, delayMs: ms("its delay ends") });
   else if (state !== "leased") {
     world.nack("q", last);
     last = pop();
@@ -108,7 +107,7 @@ const settling = ["ack", "nack", "extend", "check"] as const;
 const lease = "with its last lease";
 
 const taskEvents: Readonly<Record<string, (story: TaskStory) => Outcome | void>> = {
-  "`pop` of as many as there are": ({ world }) => void world.pop("q", 10),
+  "`pop` of all available tasks": ({ world }) => void world.pop("q", 10),
   [`\`ack\` ${lease}`]: (story) => settle(story, "ack"),
   [`\`nack\` ${lease}`]: (story) => settle(story, "nack"),
   "`nack` with a delay": (story) => settle(story, "nack", { delayMs: longMs }),
@@ -117,15 +116,15 @@ const taskEvents: Readonly<Record<string, (story: TaskStory) => Outcome | void>>
   "`check`": (story) => settle(story, "check"),
   "`ack` with another lease": ({ world, task, last }) =>
     settle({ world, task, last: { task, lease: last.lease + 1 } }, "ack"),
-  "the time of its lease is over": pass,
+  "its lease expires": pass,
   "its owner's connection ends": ({ world }) =>
     void world.step({ verb: "disconnected", owner: alice }),
-  "its owner's node starts again": ({ world }) =>
+  "its owner's node restarts": ({ world }) =>
     void world.step({ verb: "restarted", node: alice.node, run: alice.incarnation + 1 }),
-  "its delay is over": pass,
-  "its expiry is over": pass,
+  "its delay ends": pass,
+  "its expiry passes": pass,
   "`purge`": ({ world }) => world.do("queue.purge", { queue: "q" }),
-  "`purge` of the dead": ({ world }) => world.do("queue.purge", { queue: "q", state: "dead" }),
+  "`purge` of dead tasks": ({ world }) => world.do("queue.purge", { queue: "q", state: "dead" }),
   "`revive`": ({ world }) => world.do("queue.revive", { queue: "q" }),
   "`pause`": ({ world }) => world.do("queue.pause", { queue: "q" }),
   "`delete` of the queue": ({ world }) => world.do("queue.delete", { queue: "q" }),
@@ -191,11 +190,11 @@ const sessionEvents: Readonly<Record<string, (story: SessionStory) => Outcome | 
   [`\`delete\` ${epoch}`]: write("session.delete"),
   "`append` with another epoch": write("session.append", 1),
   "`delete` with another epoch": write("session.delete", 1),
-  "`take` before its time": ({ replica }) => {
+  "`take` before it is due": ({ replica }) => {
     replica.pass(shortMs - 1);
     replica.take(["k"]);
   },
-  "`take` when its time has come": ({ replica }) => {
+  "`take` when it is due": ({ replica }) => {
     replica.pass(shortMs);
     replica.take(["k"]);
   },
@@ -204,7 +203,7 @@ const sessionEvents: Readonly<Record<string, (story: SessionStory) => Outcome | 
     replica.apply(due);
   },
   "its owner's connection ends": ({ replica }) => void replica.apply(disconnected(alice)),
-  "its owner's node starts again": ({ replica }) =>
+  "its owner's node restarts": ({ replica }) =>
     void replica.apply(restarted(alice.node, alice.incarnation + 1)),
   "`revive`": ({ replica, handle: { session } }) => replica.outcome("session.revive", { session }),
   "`signal`": ({ replica, handle: { session } }) => replica.outcome("session.signal", { session }),

@@ -1,5 +1,5 @@
 /**
- * Repeat limits and dead sessions (docs/reference/queues-and-sessions.md#repeats-and-the-dead). P4:
+ * Repeat limits and dead sessions (docs/reference/queues-and-sessions.md#repeats-and-dead-sessions). P4:
  * every session ends up deleted or dead.
  */
 import assert from "node:assert/strict";

@@ -1,6 +1,6 @@
 /**
  * Stored sessions may be delivered late but never early (P4), and keep the order in which they were
- * stored (docs/reference/queues-and-sessions.md#when-it-comes-back).
+ * stored (docs/reference/queues-and-sessions.md#when-a-session-is-due).
  */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
