@@ -143,6 +143,23 @@ suite("the archive of a shared directory", () => {
   });
 });
 
+test("a start with the archive's volume unmounted waits for it, and leaves no gap", async () => {
+  using place = new ArchivePlace();
+  const mountPoint = join(place.path, "mnt");
+  const options = { archive: { url: join(mountPoint, "shop"), every: "1m" } } as const;
+  await (await place.open(options)).close();
+  fs.renameSync(mountPoint, `${mountPoint}-volume`);
+  fs.mkdirSync(mountPoint);
+  await using db = await place.open(options);
+  await db.queue("default").push("one");
+  const { message } = await refusal(db.archived({ timeout: "1s" }));
+  assert.match(message, /has disappeared; mount its volume again/);
+  assert.deepEqual(fs.readdirSync(mountPoint), []);
+  fs.renameSync(`${mountPoint}-volume`, mountPoint);
+  await db.archived();
+  assert.doesNotMatch(place.warnings.join(), /gap/);
+});
+
 test("a damaged archive gets no advice for a damaged data directory", async () => {
   using place = new ArchivePlace();
   await (await place.open()).close();

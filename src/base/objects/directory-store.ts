@@ -26,6 +26,10 @@ export class DirectoryStore implements ObjectStore {
     this.#clock = clock;
   }
 
+  mustExist(): void {
+    this.#files.mustExist();
+  }
+
   create(key: string, bytes: Buffer, signal?: AbortSignal): Promise<boolean> {
     return this.#call(signal, async () => {
       await this.#sweepIfDue();

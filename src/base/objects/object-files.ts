@@ -29,10 +29,16 @@ export class ObjectFiles {
   readonly #system = new NodeFileSystem();
   /** The directories whose own names this process has synced. */
   readonly #durable = new Set<string>();
+  #mustExist = false;
 
   constructor(root: string) {
     this.#root = root;
     this.#incomplete = join(root, ".incomplete");
+  }
+
+  /** See `ObjectStore.mustExist`. */
+  mustExist(): void {
+    this.#mustExist = true;
   }
 
   async create(key: string, bytes: Buffer): Promise<boolean> {
@@ -68,7 +74,7 @@ export class ObjectFiles {
   ): Promise<void> {
     const path = join(this.#root, folder);
     const entries = await fs.opendir(path, { bufferSize: 1_024 }).catch(unlessMissing);
-    if (entries === undefined && this.#durable.has(path)) {
+    if (entries === undefined && (this.#mustExist || this.#durable.has(path))) {
       if (!(await exists(this.#root))) throw this.#gone();
       // The writer now knows that the archive was emptied.
       this.#durable.clear();
@@ -151,6 +157,7 @@ export class ObjectFiles {
     if (!(await hasDirectory(path))) {
       // An object under an empty mount point would be hidden when the volume returns.
       if (this.#durable.has(path) && path !== this.#incomplete) throw this.#gone();
+      if (this.#mustExist && path === this.#root) throw this.#gone();
       if (parent !== path && !(await hasDirectory(parent))) await this.#makeDirectory(parent);
       await fs.mkdir(path, privateModes.directory).catch((error: unknown) => {
         if (systemErrorCode(error) !== "EEXIST") throw error;

@@ -25,6 +25,8 @@ export interface ObjectStore {
   list(folder: string, options?: ListOptions): AsyncIterable<string>;
   /** Succeeds if there is no such object. */
   delete(key: string, signal?: AbortSignal): Promise<void>;
+  /** The caller has written here before, so a missing directory is an outage, and is not created. */
+  mustExist?(): void;
 }
 
 export interface ListOptions {

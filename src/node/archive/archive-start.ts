@@ -76,6 +76,8 @@ export async function openArchive(
     await files.syncDirectory(directory);
     return undefined;
   }
+  if (settings !== undefined && !isEmpty && state.hasWrittenTo(settings.store.name))
+    settings.store.mustExist?.();
   const opened = { directory, settings, state, writer: randomHex(random, 16) };
   if (settings === undefined || !isEmpty || (options.cluster?.join.length ?? 0) > 0)
     return { ...opened, stopAlive: async () => {} };
