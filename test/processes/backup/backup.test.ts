@@ -323,6 +323,7 @@ suite("backups and PostgreSQL", { skip: noPostgres || notBuilt, concurrency: 2 }
     const other = place();
     const { stdout } = await succeeds(["restore", files[1], "--data", other]);
     assert.match(stdout, /: 8 partitions/);
+    assert.match(stdout, /will run again\.\nA run or child run .* gets new idempotency keys/);
     await using folder = await open(other);
     await assertFilled(folder, { documents: false, tasks: 4 });
     // An instance with an empty data directory loads everything from the database.

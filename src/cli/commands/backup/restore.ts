@@ -69,6 +69,10 @@ const restoredNames = [
 /** Ignored when checking for emptiness: lost+found, and leftovers of a failed start or restore. */
 const ignoredNames = ["lost+found", "node.json.tmp", ...claimNames];
 
+const repeatsText = `Tasks and steps that finished after that time will run again.
+A run or child run that began after it gets new idempotency keys, so check its effects before you start its workers.
+`;
+
 export async function runVerify(file: string, flags: VerifyFlags): Promise<void> {
   if (isArchive(file, flags)) return runVerifyArchive(file, flags);
   const { json } = flags;
@@ -149,7 +153,7 @@ export async function runRestore(file: string, flags: RestoreFlags): Promise<voi
     const timed = summary.isTimed
       ? `A cluster archives only timed backups, so the data is from ${timeText(summary.createdAtMs)}.\n`
       : "";
-    return `restored ${summaryText({ ...summary, documents })}${split}\n${timed}${share}`;
+    return `restored ${summaryText({ ...summary, documents })}${split}\n${timed}${share}${repeatsText}`;
   });
   const log = postgres === undefined ? "" : ` --log ${postgres.address.text}`;
   const schema = postgres === undefined ? "" : ` --log-schema ${postgres.schema}`;
