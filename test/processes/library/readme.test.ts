@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { suite, test } from "node:test";
+import { must } from "../../../src/base/assert.ts";
 import { Project } from "../../long/applications/project.ts";
 import { blocksOf, readme, runReadme } from "../../long/applications/readme.ts";
 import { byRound } from "../../support/round.ts";
@@ -29,7 +30,7 @@ suite("the README", () => {
     // Installing from git builds the package again, so the short round installs the tarball.
     const install = byRound({
       short: () => `npm install --prefer-offline --no-audit ${pack(project.path).tarball}`,
-      long: () => blocksOf("sh").join("").replace("$PWD/../truba", repository),
+      long: () => must(blocksOf("sh").at(-1)).replace("$PWD/../truba", repository),
     });
     const installed = project.start(install());
     const code = await installed.ended;
