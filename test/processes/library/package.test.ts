@@ -1,9 +1,9 @@
 /** The packed package installs, has types for every resolution, and runs in a browser. */
 import assert from "node:assert/strict";
-import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
-import { dirname, join, normalize } from "node:path";
+import { dirname, join, normalize, posix } from "node:path";
 import { after, before, suite, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
@@ -33,7 +33,7 @@ import {
 import { notBuilt, anyPort, ServerProcess } from "../../support/processes/program.ts";
 import { TemporaryDirectory } from "../../support/resources.ts";
 
-// @inputs dist docs/README.md
+// @inputs dist docs/ deploy/ examples/ bench/README.md CONTRIBUTING.md
 
 const readBuilt = (path: string): string => readFileSync(join(packageRoot, path), "utf8");
 
@@ -106,12 +106,20 @@ suite("the package", { skip: notBuilt }, () => {
   });
   after(() => place?.[Symbol.dispose]());
 
-  test("the tarball holds only code, types and the manual", () => {
-    const wanted =
-      /^(package\.json|README\.md|LICENSE|docs\/(?:\w+\/)?[\w-]+\.(?:md|png)|dist\/.+\.c?js|dist\/.+\.d\.c?ts|dist\/(?:licences\.md|sbom\.cdx\.json))$/;
+  test("the tarball holds only code, types, the manual and the files that it links to", () => {
+    const wanted = [
+      /^(package\.json|README\.md|CONTRIBUTING\.md|LICENSE)$/,
+      /^dist\/(.+\.c?js|.+\.d\.c?ts|licences\.md|sbom\.cdx\.json)$/,
+      /^docs\/(\w+\/)?[\w-]+\.(md|png|svg)$/,
+      /^bench\/(README\.md|\w+\.svg)$/,
+      /^deploy\/(Dockerfile|[\w-]+\.(md|yaml|env|service|sh))$/,
+      /^examples\/.+\.(md|html|m?js|tsx?|json)$/,
+    ];
     const paths = packed.files.map(({ path }) => path);
     assert.deepEqual(
-      paths.filter((path) => !wanted.test(path) || /tsconfig|\.test\./.test(path)),
+      paths.filter(
+        (path) => !wanted.some((kind) => kind.test(path)) || /^dist.*tsconfig|\.test\./.test(path),
+      ),
       [],
     );
     for (const path of [
@@ -124,6 +132,47 @@ suite("the package", { skip: notBuilt }, () => {
       "dist/index.cjs",
     ])
       assert.ok(paths.includes(path), `${path} is missing`);
+  });
+
+  test("every link of a packed page leads to a packed file", () => {
+    const paths = packed.files.map(({ path }) => path);
+    const links = paths
+      .filter((path) => path.endsWith(".md") && !path.startsWith("dist/"))
+      .flatMap((from) =>
+        [...readBuilt(from).matchAll(/\]\(([^()\s:#]+)(#[^()\s]*)?\)/g)].map(([, link = ""]) => ({
+          from,
+          to: posix.join(posix.dirname(from), link),
+        })),
+      );
+    assert.ok(links.length > 300, `found only ${links.length} links`);
+    assert.deepEqual(
+      links.filter(({ to }) => !paths.includes(to)),
+      [],
+    );
+  });
+
+  test("the secrets and data that deploy/ and the examples create are not packed", () => {
+    using clone = new TemporaryDirectory();
+    const { name, version, files } = JSON.parse(readBuilt("package.json"));
+    writeFileSync(join(clone.path, "package.json"), JSON.stringify({ name, version, files }));
+    const sources = ["deploy/compose.yaml", "examples/chat/worker.js", "examples/next/lib/jobs.ts"];
+    for (const path of [
+      ...sources,
+      "deploy/secrets/peer-token",
+      "deploy/secrets/truba.yaml",
+      "examples/checkout.secret",
+      "examples/data/node.json",
+      "examples/chat/data/node.json",
+      "examples/chat/node_modules/truba/index.js",
+      "examples/nest/dist/main.js",
+      "examples/next/.env",
+      "examples/next/.next/server/page.js",
+    ]) {
+      mkdirSync(join(clone.path, dirname(path)), { recursive: true });
+      writeFileSync(join(clone.path, path), "");
+    }
+    const paths = pack(clone.path, clone.path).files.map(({ path }) => path);
+    assert.deepEqual(paths.sort(), [...sources, "package.json"]);
   });
 
   test("publint reports no problems", async () => {
