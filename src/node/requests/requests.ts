@@ -1,5 +1,5 @@
 /**
- * Executes requests on a node, for every surface. Writes and atomic groups go through the log,
+ * Executes the requests of the verb table on a node. Writes and atomic groups go through the log,
  * reads wait for a read barrier, and takes block without polling.
  *
  * A write passes `call` (a promise), `submit` (a callback) and `submitOperation`; a group passes

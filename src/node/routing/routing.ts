@@ -1,5 +1,5 @@
 /**
- * Owns a node's routes, its links to hosts, and its role as a host (docs/inside/forwarding.md). In
+ * Owns a node's routes, its links to hosts, and its role as a host (docs/inside/cluster.md#forwarding). In
  * a cluster that has never been spread, every route is local and nothing is forwarded.
  */
 import { must } from "../../base/assert.ts";
