@@ -41,6 +41,7 @@ export class LastingSubscription<Item> {
   #open = true;
   /** Numbers the subscriptions, so that late events of an old one are ignored. */
   #generation = 0;
+  #hasLostStream = false;
 
   constructor(options: LastingOptions<Item>) {
     this.#options = options;
@@ -53,6 +54,15 @@ export class LastingSubscription<Item> {
     assert(this.#heldCount > 0, "an item is finished that was not delivered");
     this.#heldCount--;
     if (!this.#open) this.#maybeRelease();
+  }
+
+  /**
+   * A finished item is held again, because its settlement was refused. Returns how to reclaim it, if
+   * its stream may have been lost meanwhile.
+   */
+  holdAgain(): SendReclaim | undefined {
+    this.#heldCount++;
+    return this.#hasLostStream ? this.#reclaim : undefined;
   }
 
   /** Call when `wanted` or `ahead` may have changed. Credit is sent once per event loop turn. */
@@ -71,12 +81,16 @@ export class LastingSubscription<Item> {
   }
 
   #maybeRelease(): void {
-    const current = this.#current;
-    if (this.#heldCount > 0 || current === undefined) return;
-    this.#current = undefined;
+    if (this.#heldCount > 0 || this.#current === undefined) return;
+    const release = (): void => {
+      if (this.#heldCount > 0) return;
+      const current = this.#current;
+      this.#current = undefined;
+      current?.release?.();
+    };
     // The node must receive the last settlements before the subscription ends. The caller of
     // `finished` has yet to begin its own.
-    queueMicrotask(() => void this.#options.settled().then(() => current.release?.()));
+    queueMicrotask(() => void this.#options.settled().then(release));
   }
 
   #flush(): void {
@@ -139,6 +153,7 @@ export class LastingSubscription<Item> {
   #lose(error: Error): void {
     const { caller } = this.#options;
     const reclaim = this.#current?.reclaim && this.#reclaim;
+    this.#hasLostStream ||= reclaim !== undefined;
     this.#generation++;
     this.#credit = 0;
     this.#current = undefined;

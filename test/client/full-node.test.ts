@@ -7,6 +7,7 @@ import { limits } from "../../src/base/limits.ts";
 import { isNodeFull } from "../../src/client/caller.ts";
 import { json, queue, session } from "../../src/client/definitions.ts";
 import type { Task } from "../../src/client/queues/task.ts";
+import { connect as connectHttp } from "../../src/client/http/connect-http.ts";
 import { connect } from "../../src/embedded/connect.ts";
 import { Gate, until } from "../support/checks.ts";
 import { enough, none } from "../node/disk-space.ts";
@@ -142,6 +143,51 @@ suite("finished work on a full disk", () => {
           [0],
         );
       }
+    });
+
+  test("over HTTP, a paused worker keeps the task whose result waits", async (t) => {
+    await using world = await start(t);
+    const { jobs, codes, onError } = world;
+    await jobs.push("a");
+    await world.fill();
+    await using db = await connectHttp(await world.server.httpUrl());
+    const started: Task<unknown>[] = [];
+    const options = { lease: "2s", onError } as const;
+    await using worker = db.queue(world.definition).work(options, (task) => started.push(task));
+    await until(() => codes.length > 0);
+    worker.pause();
+    const leaseEndsAtMs = () => started[0]?.leaseEndsAt.getTime();
+    const firstEndsAtMs = leaseEndsAtMs();
+    await until(() => leaseEndsAtMs() !== firstEndsAtMs || codes.length > 1);
+    world.free();
+    assert.deepEqual(codes, ["DISKFULL"]);
+    await drained(world);
+  });
+
+  for (const moment of ["before", "after"])
+    test(`over HTTP, a task is reclaimed whose result is refused ${moment} its stream ends`, async (t) => {
+      await using world = await start(t);
+      const { jobs, server, codes, onError } = world;
+      await jobs.push("a");
+      await world.fill(0.4 * limits.diskReserveBytes);
+      const acks = new Gate();
+      const seen = { acks: 0, reclaims: 0 };
+      await using db = await connectHttp(await server.httpUrl(), {
+        async fetch(address, init) {
+          if (address.endsWith("queue.ack")) await (seen.acks++, acks.opened);
+          const response = await fetch(address, init);
+          seen.reclaims += Number(response.ok && address.endsWith("queue.reclaim"));
+          return response;
+        },
+      });
+      await using _worker = db.queue(world.definition).work({ onError }, () => "sent");
+      if (moment === "before") acks.open();
+      await until(() => (moment === "before" ? codes.length : seen.acks) > 0);
+      await server.restartHttp();
+      acks.open();
+      await until(() => seen.reclaims > 0);
+      world.free();
+      await drained(world);
     });
 
   test("the acknowledgement of a popped task waits, also without a result", async (t) => {

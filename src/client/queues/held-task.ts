@@ -7,7 +7,7 @@ import { TrubaError } from "../../base/errors.ts";
 import { isFinalStop } from "../unknown-outcome.ts";
 import type { Placed } from "../../base/placed-set.ts";
 import type { DeliveredTask, Int64, Lease } from "../../protocol/verbs/requests.ts";
-import type { Loss } from "../../protocol/channel.ts";
+import type { Loss, SendReclaim } from "../../protocol/channel.ts";
 import type { BackoffRange } from "../../base/time/backoff-range.ts";
 import { backoffOfPush } from "../../protocol/push-rules.ts";
 
@@ -85,7 +85,7 @@ export class HeldTask implements Placed {
   /** When its holder received it, by the monotonic clock. */
   receivedMs = 0;
   /** The subscription that has delivered it. Its holder may have had several. */
-  subscription: { finished(): void } | undefined;
+  subscription: { finished(): void; holdAgain(): SendReclaim | undefined } | undefined;
   /** Reports the refusal that began a wait for space. Default: it is logged. */
   onFull: ((error: unknown) => void) | undefined;
   #fate: TaskFate = "held";

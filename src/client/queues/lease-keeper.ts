@@ -159,7 +159,9 @@ export class LeaseKeeper {
     this.#waitingCount++;
     this.#track(held);
     // The task was not tracked while its acknowledgement was in flight.
-    const missed = held.heldSince === this.#lastLoss ? undefined : this.#lastLoss?.reclaim;
+    const missed =
+      held.subscription?.holdAgain() ??
+      (held.heldSince === this.#lastLoss ? undefined : this.#lastLoss?.reclaim);
     if (missed !== undefined) this.#reclaim([held], missed);
     held.holder?.waitsChanged(1);
     if (held.onFull !== undefined) held.onFull(refusal);
@@ -174,6 +176,7 @@ export class LeaseKeeper {
     held.endWait();
     this.#waitingCount--;
     if (held.fate === "acknowledged") this.#held.delete(held);
+    held.subscription?.finished();
     held.holder?.waitsChanged(-1);
   }
 
