@@ -1080,6 +1080,8 @@ export const limits = {
   stopLingerMs: 600,
   /** How long a closing client waits to return tasks that are on their way to a detached worker. */
   lateTasksWaitMs: 1_000,
+  /** How long a closing client waits for the responses to the writes that it has sent. */
+  clientCloseWaitMs: 1_000,
   /** Maximum delay between attempts to reconnect to a peer. */
   peerRedialMaxMs: 5_000,
   /** Longest pause between attempts to reclaim. A back-off would use up the grace period. */

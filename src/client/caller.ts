@@ -207,7 +207,10 @@ export class Caller {
         return this.#pushBatches.add(push).catch(throwWithCallerStack) as Promise<ResponseOf<V>>;
     }
     this.#pushBatches.flush();
-    return this.#send(verb, request, limited);
+    const response = this.#send(verb, request, limited);
+    if (verb !== "queue.pop" && verb !== "session.take") return response;
+    // A closing channel still gets responses, but the node then takes this work back.
+    return response.then((taken) => (this.#isClosed ? Promise.reject(channelClosed()) : taken));
   }
 
   #send<V extends Verb>(

@@ -294,6 +294,7 @@ export class Truba implements AsyncDisposable {
    * `stop()` first. An embedded node stops too.
    *
    * It waits up to 5 s for an absent node. A worker's `onError` then gets each unconfirmed result.
+   * Other calls that were already sent have a second to get their responses.
    * @example await db.close();
    */
   close(): Promise<void> {

@@ -95,8 +95,8 @@ export class HttpChannel implements Channel {
   #checking: Promise<void> | undefined;
   /** Set while the node is asked whether it is ready. */
   #isAskingNode = false;
-  /** The requests that return late tasks of detached workers, which a close would not release. */
-  #returningCount = 0;
+  /** The requests that a close waits for: writes, and the return of a detached worker's late tasks. */
+  #awaitedCount = 0;
 
   constructor(options: HttpChannelOptions) {
     this.#options = options;
@@ -171,8 +171,8 @@ export class HttpChannel implements Channel {
     return this.#stream(path, sink, (late) => {
       const returned = giveBackTasks(this, queue, late);
       if (demand.detached !== true) return;
-      this.#returningCount++;
-      void returned.then(() => this.#returningCount--);
+      this.#awaitedCount++;
+      void returned.then(() => this.#awaitedCount--);
     });
   }
 
@@ -250,7 +250,7 @@ export class HttpChannel implements Channel {
     if (this.#state === "closed") return;
     this.#state = "closing";
     await Promise.all([...this.#streams].map((stream) => stream.finish()));
-    await delayInTicks(this.#options.clock, limits.lateTasksWaitMs, () => this.#returningCount > 0);
+    await delayInTicks(this.#options.clock, limits.clientCloseWaitMs, () => this.#awaitedCount > 0);
     this.#state = "closed";
     for (const controller of this.#inFlight) controller.abort(channelClosed());
   }
@@ -339,6 +339,8 @@ export class HttpChannel implements Channel {
       controller.abort(new Error(`no response within ${Math.round(maxMs)} ms`)),
     );
     this.#inFlight.add(controller);
+    const isAwaited = sent.changes === true && !sent.waitMs;
+    if (isAwaited) this.#awaitedCount++;
     /** Set when the request is sent. */
     let url: string | undefined;
     try {
@@ -371,6 +373,7 @@ export class HttpChannel implements Channel {
       timer.cancel();
       offAbort(sent.signal, abort);
       this.#inFlight.delete(controller);
+      if (isAwaited) this.#awaitedCount--;
     }
   }
 

@@ -86,6 +86,8 @@ export class RespLink {
   #answered = 0;
   #sendingSoon = false;
   #open = true;
+  /** True after {@link close}, while calls still get their replies. */
+  #isDraining = false;
   #lossReason = "the connection was closed";
   /** The node has accepted SUBSCRIPTION.RECLAIMS. */
   #reclaims = false;
@@ -250,6 +252,7 @@ export class RespLink {
     this.flush();
     this.#open = false;
     this.owner.lost?.(reason);
+    this.#end();
     void this.#endGracefully();
   }
 
@@ -276,22 +279,31 @@ export class RespLink {
     }
   }
 
-  /** Flushes and ends the connection; pending replies are lost. Waits for at most a second. */
+  /** Flushes and ends the connection. Waits up to a second, in which calls get their replies. */
   close(): Promise<void> {
     if (!this.#open) return Promise.resolve();
     this.flush();
+    this.#open = false;
+    this.#isDraining = true;
+    this.#watch?.cancel();
+    // The link's own requests end now, because their replies would start further work.
+    for (const [at, sink] of this.#sinks.entries()) {
+      if (at < this.#answered || sink.refuse !== undefined || sink.lost === undefined) continue;
+      this.#sinks[at] = { reply() {} };
+      sink.lost();
+    }
     return this.#endGracefully();
   }
 
   #endGracefully(): Promise<void> {
-    this.#end();
     return new Promise((resolve) => {
-      const timer = this.#clock.after(1_000, () => {
-        this.#connection.destroy();
+      const timer = this.#clock.after(limits.clientCloseWaitMs, () => {
+        this.destroy();
         resolve();
       });
       this.#onClosed = () => {
         timer.cancel();
+        this.#end();
         resolve();
       };
       this.#connection.end();
@@ -337,7 +349,7 @@ export class RespLink {
     this.#silentBeats = 0;
     const decoder = this.#decoder;
     decoder.push(chunk);
-    while (this.#open) {
+    while (this.#open || this.#isDraining) {
       const event = decoder.next();
       if (event === "none") break;
       if (event === "error") {
@@ -348,13 +360,13 @@ export class RespLink {
       const { value } = decoder;
       if (!(value instanceof RespPush)) this.#answer(value);
       else if (textIn(value.items[0]) === "truba.closing") this.#isClosing = true;
-      else this.owner.push?.(value.items);
+      else if (this.#open) this.owner.push?.(value.items);
     }
     // Drop the sinks that this chunk has answered.
     if (this.#answered === this.#sinks.length) this.#sinks = [];
     else this.#sinks.splice(0, this.#answered);
     this.#answered = 0;
-    this.owner.answered?.(this);
+    if (!this.#isDraining) this.owner.answered?.(this);
   }
 
   #answer(value: RespReply): void {
@@ -368,7 +380,7 @@ export class RespLink {
     }
     this.#answered++;
     sink.reply(value);
-    if (value instanceof RespError) this.owner.refused?.(value.code);
+    if (value instanceof RespError && !this.#isDraining) this.owner.refused?.(value.code);
   }
 
   /** Requests heartbeats periodically, and detects a silent node. */
@@ -419,6 +431,7 @@ export class RespLink {
 
   #end(): void {
     this.#open = false;
+    this.#isDraining = false;
     this.#watch?.cancel();
     const sinks = this.#sinks.slice(this.#answered);
     this.#sinks = [];
