@@ -117,10 +117,13 @@ export class JobStore {
       const tasks = db.queue({ name, settings, values, results: values });
       const stats = await tasks.stats().catch(async (error: unknown) => {
         if (!hasCode(error, "NOQUEUE")) throw error;
-        await tasks.create();
-        if (this.#maxLen > settings.maxEvents) await tasks.alter({ maxEvents: this.#maxLen });
+        // If another process is first, `create` must not warn of the settings that it has chosen.
+        await tasks.create({ ifAbsent: false }).catch((refusal: unknown) => {
+          if (!hasCode(refusal, "QUEUEEXISTS")) throw refusal;
+        });
+        return tasks.stats();
       });
-      if (stats !== undefined) await adopt(tasks, stats, { maxLen: this.#maxLen });
+      await adopt(tasks, stats, { maxLen: this.#maxLen });
       return tasks;
     } catch (error) {
       this.#ready = undefined;

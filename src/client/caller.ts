@@ -159,6 +159,7 @@ export class Caller {
   readonly #resultWrites = new Set<Promise<unknown>>();
   /** Each ends the pause of one call between two attempts. */
   readonly #wakers = new Set<() => void>();
+  readonly #warnings = new Set<string>();
   #isClosed = false;
 
   constructor(parts: ClientWorld & { channel: Channel; timeoutMs: number }) {
@@ -180,6 +181,11 @@ export class Caller {
   /** Where the cluster lacks a feature, the library behaves like the release before it. */
   supports(feature: Feature): boolean {
     return supports(this.channel.level, feature);
+  }
+
+  warnOnce(text: string): void {
+    if (!this.#warnings.has(text)) this.logger.warn({}, text);
+    this.#warnings.add(text);
   }
 
   /** The fields of a request that describe a thrown value. */

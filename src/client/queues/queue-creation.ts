@@ -2,6 +2,7 @@
 import { TrubaError } from "../../base/errors.ts";
 import type { RequestOf } from "../../protocol/verbs/requests.ts";
 import type { Caller } from "../caller.ts";
+import { warnOfIgnoredSettings } from "../definition-hints.ts";
 import { notSupported } from "../older-server.ts";
 import type { CreateOptions } from "./queue-options.ts";
 import { restoredDefaults } from "./queue-policies.ts";
@@ -17,7 +18,7 @@ export async function createQueue(
   const { ifAbsent = true, alter = false, signal } = options;
   try {
     const { created } = await caller.call("queue.create", { ...defined, ifAbsent }, options);
-    if (created || !alter) return created;
+    if (created) return true;
   } catch (error) {
     const exists = error instanceof TrubaError && error.code === "QUEUEEXISTS";
     if (!exists || !ifAbsent || !alter) throw error;
@@ -26,8 +27,21 @@ export async function createQueue(
   }
   // The queue may have more priorities than the definition, and keeps them.
   const { implementation: _, order: __, priorityMin: ___, priorityMax: ____, ...own } = defined;
-  await caller.call("queue.alter", { ...restoredDefaults(caller), ...own }, { signal });
+  if (alter) await caller.call("queue.alter", { ...restoredDefaults(caller), ...own }, { signal });
+  else await compareSettings(caller, own, options);
   return false;
+}
+
+async function compareSettings(
+  caller: Caller,
+  { queue, ...defined }: Defined,
+  { signal }: CreateOptions,
+): Promise<void> {
+  if (Object.keys(defined).length === 0) return;
+  // The call has succeeded, so a failure here only costs the warning.
+  const stored = await caller.call("queue.stats", { queue }, { signal }).catch(() => defined);
+  const remedy = "to apply the definition, call create({ alter: true })";
+  warnOfIgnoredSettings(caller, { of: `queue "${queue}"`, defined, stored }, remedy);
 }
 
 /** Also sets the policies. Rejects with QUEUEEXISTS if the queue cannot have these priorities. */

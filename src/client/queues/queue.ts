@@ -111,8 +111,9 @@ export class Queue<In, Out = In, Result = unknown, ResultInput = unknown> {
 
   /**
    * Creates the queue unless it exists; true if it was created. With `alter: true` an existing
-   * queue takes the definition's settings, and gains its priorities. Rejects with QUEUEEXISTS if
-   * the queue is left without some of them, or has another order.
+   * queue takes the definition's settings, and gains its priorities. Without it, settings that
+   * differ are logged. Rejects with QUEUEEXISTS if the queue is left without some of the
+   * priorities, or has another order.
    * @example await emails.create({ alter: true }); // at each start of the program
    */
   async create(options?: CreateOptions): Promise<boolean> {

@@ -317,9 +317,10 @@ export function taskOf<Out>(
   { values, results }: TaskCodecs<Out>,
 ): Task<Out> | Promise<Task<Out>> {
   try {
-    const decoded = values.decode(
-      values === rawValues ? keeper.fieldWatch.bytesOf(held.payload) : held.payload,
-    );
+    const decoded =
+      values === rawValues
+        ? values.decode(keeper.fieldWatch.bytesOf(held.payload))
+        : keeper.schemaWatch.decode(values, held.payload);
     if (!(decoded instanceof Promise)) return new Task(held, keeper, decoded, results);
     return decoded.then(
       (value) => new Task(held, keeper, value, results),

@@ -5,6 +5,7 @@ import type { HandlerContext } from "../attempt.ts";
 import { pause } from "../../base/time/pause.ts";
 import type { BackoffOptions } from "../backoff.ts";
 import { isNodeFull } from "../caller.ts";
+import { SchemaWatch } from "../definition-hints.ts";
 import type { Duration } from "../duration.ts";
 import type { HeldSession } from "./held-session.ts";
 import { repeatsUsedUp } from "./session-keeper.ts";
@@ -66,6 +67,7 @@ export interface HandlingParts<In, Out> extends SessionPoolParts {
 export class Handling<In, Out = In> extends SessionPool<Session<never, unknown>> {
   readonly #parts: HandlingParts<In, Out>;
   readonly #handler: SessionHandler<In, Out>;
+  readonly #schemaWatch: SchemaWatch;
   readonly #stopped = new AbortController();
   #wasKindMissing = false;
   /** The sessions whose handler is running. */
@@ -81,6 +83,7 @@ export class Handling<In, Out = In> extends SessionPool<Session<never, unknown>>
     super(parts, `sessions of kind "${parts.kind}"`, options as HandleOptions);
     this.#parts = parts;
     this.#handler = handler;
+    this.#schemaWatch = new SchemaWatch(parts.keeper.caller, `session kind "${parts.kind}"`);
     this.begin(() => this.#awaitKind());
   }
 
@@ -158,7 +161,9 @@ export class Handling<In, Out = In> extends SessionPool<Session<never, unknown>>
   async #sessionOf(held: HeldSession, delivered: DeliveredSession): Promise<Session<In, Out>> {
     const { keeper, values } = this.#parts;
     const { kind, repeats, createdAtMs } = delivered;
-    const records = await Promise.all(delivered.records.map((record) => values.decode(record)));
+    const records = await Promise.all(
+      delivered.records.map((record) => this.#schemaWatch.decode(values, record)),
+    );
     return new Session({ held, keeper, values }, { kind, repeats, createdAtMs, records });
   }
 

@@ -20,6 +20,7 @@ import {
   writeNames,
   type WriteOptions,
 } from "../caller.ts";
+import { warnOfIgnoredSettings } from "../definition-hints.ts";
 import type { SessionDefinition } from "../definitions.ts";
 import { type Duration, optionalDelayMs } from "../duration.ts";
 import type { Running } from "../feed-reader.ts";
@@ -157,14 +158,29 @@ export class Sessions<In, Out = In> {
 
   /**
    * Creates the kind unless it exists; true if it was created. A kind in a node's configuration
-   * keeps the settings that it has there. Rejects with EXISTS if another kind has its number.
+   * keeps the settings that it has there. Settings that still differ are logged. Rejects with EXISTS
+   * if another kind has its number.
    * @example await checkouts.create({ alter: true }); // at each start of the program
    */
   async create(options?: CreateKindOptions): Promise<boolean> {
     const given = optionsOf(options, { alter: true, ...writeNames }, "create");
     const { kind, settings } = this.#definition;
     const request = { kind, ...settings, ...present({ alter: given.alter }) };
-    return (await this.#keeper.caller.call("session.createkind", request, given)).created;
+    const { caller } = this.#keeper;
+    const { created } = await caller.call("session.createkind", request, given);
+    if (created || Object.keys(settings).length === 0) return created;
+    // The call has succeeded, so a failure here only costs the warning.
+    const listed = await caller.call("session.kinds", {}, { signal: given.signal }).catch(() => {});
+    const stored = listed?.kinds.find((each) => each.kind === kind && !each.closed) ?? settings;
+    const remedy = given.alter
+      ? "change them in the configuration of the node that has this kind"
+      : "to apply the definition, call create({ alter: true })";
+    warnOfIgnoredSettings(
+      caller,
+      { of: `session kind "${kind}"`, defined: settings, stored },
+      remedy,
+    );
+    return false;
   }
 
   /**
