@@ -3,12 +3,18 @@ import { EventEmitter } from "node:events";
 import { TrubaError } from "../base/errors.ts";
 import type { Truba } from "../client/truba.ts";
 import { JobStore } from "./job-store.ts";
+import type { RedisPlaces } from "./redis-places.ts";
 import { checkOptions, defineRefusals, notSupported, refusedMembers, ways } from "./refusals.ts";
 import { type QueueBaseOptions, redisOptions } from "./option-types.ts";
 import type { Untyped } from "./untyped.ts";
 
-/** The static member in which `withTruba` gives a class its database. */
-export const database = Symbol("database");
+/** The static member in which `withTruba` gives a class its {@link Binding}. */
+export const binding = Symbol("binding");
+
+export interface Binding {
+  readonly db: Promise<Truba>;
+  readonly places: RedisPlaces;
+}
 
 /** Programs pass one object to all three classes, and each reads its own options. */
 const optionNames = [
@@ -53,10 +59,11 @@ export abstract class QueueBase<
   constructor(name: string, opts: Options, refusedEvents: readonly string[] = []) {
     super();
     checkOptions(opts, optionNames, new.target.name);
-    const db = Reflect.get(new.target, database) as Promise<Truba>;
+    const { db, places } = Reflect.get(new.target, binding) as Binding;
     this.jobStore = new JobStore(db, name, opts);
     this.name = name;
     this.qualifiedName = this.jobStore.qualifiedName;
+    places.check(this.qualifiedName, opts.connection);
     this.opts = opts;
     super.on("newListener", (event: string) => {
       if (refusedEvents.includes(event))

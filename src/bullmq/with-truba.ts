@@ -3,9 +3,10 @@ import type { Truba } from "../client/truba.ts";
 import { UnrecoverableError } from "./job-errors.ts";
 import { badValue } from "./job-options.ts";
 import { Job } from "./job.ts";
-import { database } from "./queue-base.ts";
+import { type Binding, binding } from "./queue-base.ts";
 import { QueueEvents } from "./queue-events.ts";
 import { Queue } from "./queue.ts";
+import { RedisPlaces } from "./redis-places.ts";
 import { notSupported, ways } from "./refusals.ts";
 import { Worker } from "./worker.ts";
 
@@ -37,7 +38,7 @@ export function withTruba<Module extends Record<keyof BullMq, unknown>>(
 export function withTruba(db: Truba | PromiseLike<Truba>): BullMq {
   if (!("queue" in Object(db) || "then" in Object(db)))
     throw badValue("the database of withTruba", db, "the result of open() or connect()");
-  const opened = Promise.resolve(db);
+  const opened = { db: Promise.resolve(db), places: new RedisPlaces() };
   return {
     Queue: bound(Queue, "Queue", opened),
     Worker: bound(Worker, "Worker", opened),
@@ -48,8 +49,8 @@ export function withTruba(db: Truba | PromiseLike<Truba>): BullMq {
   };
 }
 
-function bound<Class>(Base: Class, name: string, db: Promise<Truba>): Class {
-  const members = { name: { value: name }, [database]: { value: db } };
+function bound<Class>(Base: Class, name: string, to: Binding): Class {
+  const members = { name: { value: name }, [binding]: { value: to } };
   return Object.defineProperties(class extends (Base as new () => object) {}, members) as Class;
 }
 

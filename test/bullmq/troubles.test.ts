@@ -38,6 +38,23 @@ suite("truba/bullmq in trouble", { timeout: 60_000 }, () => {
     return worker;
   }
 
+  test("refuses two queues of one name that differ only in their Redis database", async () => {
+    const make = (connection: object, prefix = "bull") =>
+      new front.Queue("twice", { connection, prefix });
+    const queues = [
+      make({ host: "127.0.0.1", port: 6379 }),
+      make({ url: "redis://:secret@localhost" }),
+      make({ options: { host: "localhost", db: 0 } }),
+      make({}),
+      make({ db: 1 }, "other"),
+    ];
+    assert.throws(() => new front.Worker("twice", idle, { connection: { db: 1 } }), {
+      code: "NOTSUPPORTED",
+      message: /localhost:6379\/0 and localhost:6379\/1.* prefix/,
+    });
+    for (const queue of queues) await queue.close();
+  });
+
   test("a limiter holds while its worker lives, and is lifted after it", async (t) => {
     const check = manualIntervals(t);
     const limited = await started("mixed", { limiter });
