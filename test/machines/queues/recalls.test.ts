@@ -43,6 +43,29 @@ test("Q65: after a restart, a purge still drops only the tasks that return unsta
   assert.equal(world.stats(queue).paused, true);
 });
 
+test("Q65: the node logs the purged tasks that return because their holder is lost", () => {
+  const { world, first, second } = heldAt(4);
+  const { notices } = world.replica.stack;
+  notices.logsWarnings = () => true;
+  world.do("queue.purge", { queue });
+  world.push({ queue });
+  world.pop(queue, 1, owner(1));
+  world.do("queue.nack", { queue, leases: second, uncounted: true });
+  world.advance(world.stats(queue).leaseMs);
+  assert.equal(world.stats(queue).waiting, 5);
+  assert.deepEqual(
+    notices.warnings.map(({ task, what }) => [task, what]),
+    first.map(({ task }) => [task, "returns after a purge"]),
+  );
+});
+
+test("a cancelled task stays gone when its holder is lost", () => {
+  const { world, first, second } = heldAt(4);
+  for (const { task } of first) world.do("queue.cancel", { queue, task });
+  world.advance(world.stats(queue).leaseMs);
+  assert.equal(world.stats(queue).waiting, second.length);
+});
+
 test("below feature level 4 a purge leaves no mark", () => {
   const { world } = heldAt(3);
   const { digest } = world.replica.state;

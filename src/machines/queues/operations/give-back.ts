@@ -25,6 +25,7 @@ import { applyKeepRule } from "./kept-tasks.ts";
 import { queuedTask } from "./key-rules.ts";
 import { insertQueue } from "./queue-admin.ts";
 import { defaultRules, fittedPriority } from "../rows/queue-rules.ts";
+import { wasPurged } from "./recall.ts";
 import type { QueueTables } from "../queue-tables.ts";
 import type { QueueState } from "../queue.ts";
 import {
@@ -65,6 +66,11 @@ export const notHandled: GiveBackOptions = { delayMs: 0, uncounted: true };
 export const holderDisconnected: GiveBackOptions = {
   ...leaseEnded,
   cause: "the holder's connection ended",
+};
+
+const returnsAfterPurge = {
+  what: "returns after a purge",
+  why: "its worker held it then and was lost, so it may have begun; purge again or cancel it to drop it",
 };
 
 /** Ends the delivery of a leased task. */
@@ -143,7 +149,12 @@ export function giveBack(
     endTask(tables, moment, number, replaced);
   else if (options.delayMs > 0)
     tables.deliveries.putDelayed(number, deliveries, moment.timestamp + options.delayMs);
-  else tables.deliveries.putWaiting(number, deliveries);
+  else {
+    tables.deliveries.putWaiting(number, deliveries);
+    // Only the lost holder knew whether the task had begun. Dropping it could abandon work half done.
+    if ((end.cause !== undefined || end === notHandled) && wasPurged(queue, number, lease))
+      tables.context.notices.warn({ queue: queue.name, task: number, ...returnsAfterPurge });
+  }
 }
 
 /** Updates the task's losses, and returns what `maxLosses` makes of this end of its delivery. */
