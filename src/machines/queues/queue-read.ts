@@ -121,8 +121,8 @@ export class QueueReader {
   }
 
   /**
-   * With several priorities, delivery order differs from number order. If the task `after` is no
-   * longer waiting, its position is unknown and the walk compares task numbers instead.
+   * With several priorities, delivery order differs from number order. If the position of the task
+   * `after` is unknown, the walk begins again, because comparing numbers would skip tasks.
    */
   #walkWaiting(queue: QueueState, after: number, visit: (number: number) => boolean): void {
     const { tasks, deliveries } = this.#tables;
@@ -130,10 +130,11 @@ export class QueueReader {
     if (bundled !== undefined) return queue.resumeWalk(bundled, visit);
     const task = tasks.find(after);
     const isOwn = task !== 0 && tasks.queueOf(task) === queue.number;
-    if (!isOwn || deliveries.stateAt(deliveries.find(after)) !== waiting)
-      queue.walkWaiting(after, Infinity, visit);
-    else if (tasks.isGrouped(task)) queue.resumeWalk({ number: after }, visit);
-    else queue.resumeWalk({ number: after, priority: tasks.priorityOf(task) }, visit);
+    const isWaiting = isOwn && deliveries.stateAt(deliveries.find(after)) === waiting;
+    const priority = isOwn && !tasks.isGrouped(task) ? tasks.priorityOf(task) : undefined;
+    if (isWaiting || (priority !== undefined && queue.order.listOf(priority)?.size))
+      queue.resumeWalk({ number: after, ...present({ priority }) }, visit);
+    else queue.walkWaiting(queue.rules.implementation === "fifo" ? after : 0, Infinity, visit);
   }
 
   #task(request: RequestOf<"queue.task">): ResponseOf<"queue.task"> {

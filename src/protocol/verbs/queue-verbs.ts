@@ -396,7 +396,7 @@ export const queueVerbs = defineVerbs(common, {
         "state of the tasks to list (default: waiting; with MATCH, any); a plain list of waiting tasks is in delivery order, others are in order of task number",
       ).option("STATE"),
       after: count(
-        "task to start after; if it is no longer listed, tasks with higher numbers are returned",
+        "task to start after; if it is no longer listed, tasks with higher numbers are returned, but the waiting tasks of a queue with priorities may begin again",
       ).option("AFTER"),
       match,
       newest: flag("list the highest task numbers first").featureOption("taskSearch", "NEWEST"),

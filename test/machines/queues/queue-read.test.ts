@@ -4,6 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
+import { must } from "../../../src/base/assert.ts";
 import type { Order } from "../../../src/machines/queues/order.ts";
 import { PriorityOrder } from "../../../src/machines/queues/priority-order.ts";
 import { queueResponse } from "../../../src/machines/queues/queue-response.ts";
@@ -39,7 +40,25 @@ suite("queue reads", () => {
     const peek = (after = 0) => world.peek("jobs", { after, count: 2 }).map(({ task }) => task);
     assert.deepEqual([peek(), peek(d), peek(a), peek(c)], [[b, d], [a, c], [c], []]);
     world.pop("jobs", 1);
-    assert.deepEqual(peek(b), [d, c]);
+    assert.deepEqual(peek(b), [d, a]);
+  });
+
+  test("peek skips no waiting task when the task after which it continues has left", () => {
+    const world = newWorld({ implementation: "priority" });
+    const [a, b, c, d] = [5, 1, 1, 1].map((priority) => world.push({ queue: "jobs", priority }));
+    const peek = (after = 0) => pluck(world.peek("jobs", { after }), "task");
+    world.do("queue.move", { queue: "jobs", task: must(c), delayMs: 10 });
+    assert.deepEqual(peek(c), [d, a]);
+    // Its priority is unknown now, so the list begins again.
+    world.do("queue.cancel", { queue: "jobs", task: must(c) });
+    assert.deepEqual(peek(c), [b, d, a]);
+  });
+
+  test("peek of a FIFO queue continues after a task that is gone", () => {
+    const world = newWorld();
+    const [, b, c] = [0, 0, 0].map((priority) => world.push({ queue: "jobs", priority }));
+    world.do("queue.cancel", { queue: "jobs", task: must(b) });
+    assert.deepEqual(pluck(world.peek("jobs", { after: must(b) }), "task"), [c]);
   });
 
   for (const [type, { prototype }] of [
