@@ -1,6 +1,5 @@
 /** Names the work that waits because memory or a disk is nearly full, and the remedy. */
 import type { Logger } from "../base/logger.ts";
-import type { MachineStack } from "../machines/stack.ts";
 import type { Partition } from "../partition/partition.ts";
 import { workflowOfKind } from "../protocol/workflow-names.ts";
 
@@ -30,9 +29,13 @@ export class WorkWatch {
       stack.pressure.flags === 0 ? [] : stack,
     );
     if (stacks.length === 0) this.#logged.clear();
-    const probing = new Set(stacks.flatMap(probingIn));
-    const keeping = new Set(stacks.flatMap(keepingIn));
-    const pinning = new Set(stacks.flatMap(pinningIn));
+    const queuesThatAre = (state: "probing" | "keeping" | "pinning" | "finishing"): string[] =>
+      stacks.flatMap(({ queues }) => queues.dashboard[state].map((name) => `queue "${name}"`));
+    const probingKinds = stacks.flatMap(({ sessions }) => sessions.probingKinds.map(kindText));
+    const probing = new Set([...queuesThatAre("probing"), ...probingKinds]);
+    const keeping = new Set(queuesThatAre("keeping"));
+    const pinning = new Set(queuesThatAre("pinning"));
+    const finishing = new Set(queuesThatAre("finishing").filter((name) => !keeping.has(name)));
     const held = new Set(stacks.flatMap(({ sessions }) => sessions.heldKinds.map(kindText)));
     const warnings = new Map<string, string>();
     if (probing.size > 0)
@@ -50,6 +53,11 @@ export class WorkWatch {
         "pinning",
         `memory or disk is full, and the done tasks that keepDone keeps in ${listed(pinning)} do not expire; tasks that would add to them may wait. Add capacity, or drop them and free their keys with "truba queue purge NAME --state done", and give keepDone (or removeOnComplete) a count`,
       );
+    if (finishing.size > 0)
+      warnings.set(
+        "finishing",
+        `memory or disk has no room for results, or for atomic groups that acknowledge a task and add data; workers of ${listed(finishing)} that send those wait with their tasks, uncounted. Add capacity, or delete other data`,
+      );
     if (held.size > 0)
       warnings.set(
         "held",
@@ -64,22 +72,9 @@ export class WorkWatch {
   }
 }
 
-function probingIn({ queues, sessions }: MachineStack): string[] {
-  const ofQueues = queues.dashboard.probing.map((name) => `queue "${name}"`);
-  return [...ofQueues, ...sessions.probingKinds.map(kindText)];
-}
-
 function kindText(kind: string): string {
   const workflow = workflowOfKind(kind);
   return workflow === undefined ? `session kind "${kind}"` : `workflow "${workflow}"`;
-}
-
-function keepingIn({ queues }: MachineStack): string[] {
-  return queues.dashboard.keeping.map((name) => `queue "${name}"`);
-}
-
-function pinningIn({ queues }: MachineStack): string[] {
-  return queues.dashboard.pinning.map((name) => `queue "${name}"`);
 }
 
 function listed(names: ReadonlySet<string>): string {

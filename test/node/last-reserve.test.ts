@@ -143,6 +143,33 @@ suite("the last reserve", () => {
     assert.deepEqual([finished, split.node.workWatch.warning], [36, undefined]);
   });
 
+  test("status names a queue whose groups wait, and they go on once data is deleted", async () => {
+    await using world = await openWorld(1, { partitions: 1 });
+    const { node, db, clock } = world;
+    const jobs = db.queue("default");
+    await jobs.pushMany(Array.from({ length: 40 }, () => "a"));
+    let runs = 0;
+    jobs.work({ onError() {} }, async (task) => {
+      runs++;
+      await delay(clock, 1_000);
+      await db.atomic((group) => {
+        group.ack(task);
+        group.records().set(`r${task.task}`, text(20_000));
+      });
+    });
+    await clock.advance("50s");
+    assert.ok(runs < 40, `${runs} tasks have run`);
+    assert.match(must(node.workWatch.warning), /workers of queue "default".* delete other data/);
+    for (let round = 0; round < 20; round++) {
+      for (let task = 0; task < 60; task++) await db.records().delete(`r${task}`);
+      await clock.advance("3s");
+    }
+    assert.deepEqual(
+      [runs, (await jobs.count()).leased, node.workWatch.warning],
+      [40, 0, undefined],
+    );
+  });
+
   test("a node that starts above its limit passes tasks on, unless that adds data", async () => {
     const before = await openWorld(8);
     for (const name of ["{q}1", "{q}2"]) await before.db.queue(name).create();

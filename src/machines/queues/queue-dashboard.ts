@@ -50,6 +50,13 @@ export class QueueDashboard {
     return this.#namesOf(({ number }) => events.countOf(number) > events.pinnedCountOf(number));
   }
 
+  /** While results are refused: the queues with leased tasks, whose workers may wait for that. */
+  get finishing(): string[] {
+    const { pressure } = this.#tables.context;
+    if (!pressure.has("refusesResults") && !pressure.has("diskRefusesResults")) return [];
+    return this.#namesOf((queue) => queue.count(leased) > 0);
+  }
+
   /** While new data is refused: the queues with done tasks that never expire. */
   get pinning(): string[] {
     const { context, events } = this.#tables;
