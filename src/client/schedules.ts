@@ -27,7 +27,7 @@ export interface ScheduleOptions extends WriteOptions {
   readonly timeZone?: string;
   /**
    * Fires once for local times that daylight saving skips or repeats, unless `cron` matches every
-   * hour. By default, only a pattern with a single time of day does so.
+   * hour. By default, only a pattern without `*` or a step in its time of day does so.
    */
   readonly fixedTimes?: boolean;
   /** An interval of at least 1 s. The first due time is one interval after the creation. */

@@ -7,8 +7,9 @@ import type { Clock } from "../base/time/clock.ts";
 import type { Logger } from "../base/logger.ts";
 import { type Operation, operationCodes } from "../machines/operation.ts";
 import type { Outcome } from "../machines/outcome.ts";
-import { nextStep } from "../machines/schedules/due-times.ts";
+import { awaitsWrongTime, nextStep } from "../machines/schedules/due-times.ts";
 import { stepOperation } from "../machines/schedules/schedule-operation.ts";
+import { keyOf, keyText } from "../machines/schedules/schedule-row.ts";
 import type { MachineStack } from "../machines/stack.ts";
 import type { OutcomeSink } from "./answer.ts";
 import { LogAlarm, type TimeLine } from "./log-alarm.ts";
@@ -25,6 +26,8 @@ export interface WallParts {
 /** Limits on one round of steps, so that many schedules due at once do not delay other requests. */
 const roundMaxSteps = 64;
 const roundMaxMs = 1;
+/** A clock that is set back by less than this delays the schedules without a warning. */
+const setBackWarnMs = 3_600_000;
 
 export class WallClockDuties implements OutcomeSink {
   readonly #parts: WallParts;
@@ -36,6 +39,8 @@ export class WallClockDuties implements OutcomeSink {
   #isPaused = false;
   /** Whether a failure has been logged since the last success. */
   #hasWarned = false;
+  /** Log time never goes back, so it is ahead of a wall clock that was set back. */
+  #isSetBack = false;
 
   constructor(parts: WallParts) {
     const { clock, logClock, partition } = parts;
@@ -67,6 +72,7 @@ export class WallClockDuties implements OutcomeSink {
     this.#isPaused = false;
     const nextAtMs = this.#nextAtMs;
     if (nextAtMs !== Infinity && nextAtMs <= this.#wall.now()) this.#parts.partition.wake();
+    if (nextAtMs !== Infinity) this.#checkClock();
   }
 
   end(): void {
@@ -102,6 +108,25 @@ export class WallClockDuties implements OutcomeSink {
       stack.nextWallClockDue(),
       this.#mayFire ? stack.schedules.table.nextStepAtMs : Infinity,
     );
+  }
+
+  /** No due time may fire twice, so such a schedule waits, perhaps for years. */
+  #checkClock(): void {
+    const { clock, logClock, stack, logger } = this.#parts;
+    const wallMs = clock.wallMs();
+    const aheadMs = wallMs + setBackWarnMs;
+    const wasSetBack = this.#isSetBack;
+    this.#isSetBack = logClock.now() > aheadMs;
+    if (wasSetBack || !this.#isSetBack) return;
+    stack.schedules.table.eachDue(Infinity, (schedule) => {
+      if (!awaitsWrongTime(schedule, { wallMs, aheadMs })) return true;
+      const until = new Date(schedule.nextAtMs).toISOString();
+      logger.warn(
+        {},
+        `the clock was set back, so ${keyText(keyOf(schedule))} does not fire until ${until}; if the clock is right now, delete it, and create it again. "truba schedule list" shows whether others wait too`,
+      );
+      return false;
+    });
   }
 
   #proposeSteps(wallMs: number): void {

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
+import { silentLogger } from "../../src/base/logger.ts";
 import { operationCodes } from "../../src/machines/operation.ts";
 import { detached } from "../../src/machines/owner.ts";
 import { nextStep } from "../../src/machines/schedules/due-times.ts";
@@ -119,6 +120,38 @@ suite("schedules", () => {
       await create({ cron, timeZone: "Europe/Berlin", fixedTimes: true, catchUp: "all" });
       await sleep(3 * hour);
       assert.equal(await fired(), times);
+    });
+
+  for (const [day, cron, times] of [
+    ["2030-03-31", "30 2,14 * * *", "01:30"],
+    ["2030-10-27", "30 2,14 * * *", "00:30"],
+    ["2030-10-27", "0,30 * * * *", "00:30 01:00 01:30 02:00 02:30 03:00"],
+    ["2030-10-27", "*/30 2 * * *", "00:30 01:00 01:30"],
+  ] as const)
+    test(`by default, "${cron}" in Berlin fires at ${times} UTC on ${day}`, async () => {
+      await sleep(Date.parse(day) - world.clock.wallMs());
+      await create({ cron, timeZone: "Europe/Berlin", catchUp: "all" });
+      await sleep(3 * hour);
+      assert.equal(await fired(), times);
+    });
+
+  for (const hasFired of [true, false])
+    test(`the log names a schedule that ${hasFired ? "fired" : "was created"} while the clock was ahead`, async (t) => {
+      await sleep(100 * hour);
+      await create({ cron: "@hourly" });
+      await sleep(hasFired ? hour : minute);
+      const { mock } = t.mock.method(silentLogger, "warn");
+      await sleep(-100 * hour);
+      await sleep(minute);
+      assert.equal(mock.callCount(), 1);
+      assert.match(
+        String(mock.calls[0]?.arguments[1]),
+        /schedule "s".* delete it, and create it again/,
+      );
+      await call("schedule.delete", named);
+      await create({ cron: "@hourly" });
+      await sleep(hour);
+      assert.equal((await call("schedule.get", named)).firings, 1);
     });
 
   test("an immediate firing does not postpone the next while log time is a day ahead", async () => {

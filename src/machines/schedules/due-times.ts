@@ -29,6 +29,18 @@ export function nextStep(schedule: Schedule, wallMs: number): ScheduleStep {
   }
 }
 
+/** Whether a schedule waits for a due time that was planned by a clock later than `aheadMs`. */
+export function awaitsWrongTime(
+  schedule: Schedule,
+  { wallMs, aheadMs }: { wallMs: number; aheadMs: number },
+): boolean {
+  const { atMs, lastAtMs, sinceMs, nextAtMs } = schedule;
+  const plannedAtMs = Math.max(lastAtMs, sinceMs < nextAtMs ? sinceMs : 0);
+  if (atMs !== null || plannedAtMs <= aheadMs || nextAtMs <= aheadMs) return false;
+  const fresh = { ...schedule, lastAtMs: 0, sinceMs: wallMs, nextAtMs: unplanned };
+  return nextStep(fresh, wallMs).nextAtMs < nextAtMs;
+}
+
 /** Whether any date matches the pattern. Throws Croner's error if the pattern is invalid. */
 export function hasDueTimes(cron: string): boolean {
   return after(patternOf({ cron, timeZone: "UTC" }), 0) !== finished;
@@ -67,9 +79,15 @@ function firing(schedule: Schedule, wallMs: number): Omit<ScheduleStep, "retryAt
 function patternOf(timing: Pick<Definition, "cron" | "timeZone" | "fixedTimes">): Cron {
   const { cron, timeZone, fixedTimes } = timing;
   const zone = timeZone === null || timeZone === "UTC" ? { utcOffset: 0 } : { timezone: timeZone };
-  if (fixedTimes === undefined || cron === null || cron.includes("@"))
+  if (cron === null || cron.includes("@") || !(fixedTimes ?? listsSeveralTimes(cron)))
     return new Cron(cron ?? "", zone);
   return new Cron(withListedTimes(cron), { ...zone, fixedTimeRule: "no-wildcard" });
+}
+
+/** As in `30 2,14 * * *`. By default Croner would omit or repeat these, unlike a single time. */
+function listsSeveralTimes(cron: string): boolean {
+  const times = cron.trim().split(/\s+/).slice(0, -3).join(" ");
+  return /[,-]/.test(times) && !/[*/]/.test(times);
 }
 
 /** Croner treats lists as fixed times, and wildcards as intervals, which only "every hour" stays. */
