@@ -70,3 +70,7 @@ export function errorText(error: unknown): string {
 export function asError(error: unknown): Error {
   return isError(error) ? error : new Error(String(error));
 }
+
+export function hasCode(error: unknown, code: ErrorCode): error is TrubaError {
+  return error instanceof TrubaError && error.code === code;
+}

@@ -3,6 +3,7 @@
  * the last one begins, so in both at most one job has not begun. Here that *due job* exists only
  * from its due time on. The metadata has the scheduler's id and repeat options.
  */
+import { hasCode } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import { present, without } from "../base/present.ts";
 import { sha256Hex } from "../base/sha256.ts";
@@ -11,7 +12,7 @@ import type { SeenSchedule } from "../client/schedules.ts";
 import type { ScheduleInfo } from "../protocol/results/schedule-results.ts";
 import { forEach, listJobs } from "./job-lists.ts";
 import { storedOptions, taskOptionsOf } from "./job-options.ts";
-import { hasCode, type Tasks } from "./job-store.ts";
+import type { Tasks } from "./job-store.ts";
 import { notSupported } from "./refusals.ts";
 import { timingOf } from "./repeat-options.ts";
 import type { JobSchedulerJson, JobsOptions, RepeatOptions } from "./option-types.ts";

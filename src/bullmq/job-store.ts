@@ -1,5 +1,5 @@
 /** The Truba queue behind a BullMQ queue, which exists as soon as anything uses it. */
-import { type ErrorCode, errorText, TrubaError } from "../base/errors.ts";
+import { errorText, hasCode, TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import type { PushEachError } from "../client/queues/push-each-error.ts";
 import type { TaskName } from "../client/queues/queue-options.ts";
@@ -133,10 +133,6 @@ export class JobStore {
       throw new TrubaError(error.code, text);
     }
   }
-}
-
-export function hasCode(error: unknown, code: ErrorCode): error is TrubaError {
-  return error instanceof TrubaError && error.code === code;
 }
 
 export function idOf({ task, key }: { task: number; key?: string | undefined }): string {

@@ -1,4 +1,5 @@
 /** A job as it was when it was added, read or delivered. */
+import { hasCode } from "../base/errors.ts";
 import { saysLoss, saysTooManyLosses } from "../protocol/reason.ts";
 import type { TaskFailure } from "../protocol/results/queue-results.ts";
 import {
@@ -13,15 +14,7 @@ import {
 import { stateOf } from "./job-lists.ts";
 import { clamped, storedOptions } from "./job-options.ts";
 import { scheduleOf } from "./job-schedulers.ts";
-import {
-  adopt,
-  hasCode,
-  idOf,
-  JobStore,
-  type StoredTask,
-  taskNameOf,
-  type Tasks,
-} from "./job-store.ts";
+import { adopt, idOf, JobStore, type StoredTask, taskNameOf, type Tasks } from "./job-store.ts";
 import { checkOptions, defineRefusals, notSupported, refusedMembers, ways } from "./refusals.ts";
 import type { JobProgress, JobsOptions, JobState, RepeatOptions } from "./option-types.ts";
 import type { Untyped } from "./untyped.ts";

@@ -1,5 +1,5 @@
 /** One delivery of a job: runs the processor, stores the outcome, and then emits its event. */
-import { TrubaError } from "../base/errors.ts";
+import { hasCode, TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import type { HandlerContext } from "../client/attempt.ts";
 import type { SeenTask } from "../client/queues/seen-task.ts";
@@ -8,7 +8,7 @@ import { leaseExpired, saysLoss } from "../protocol/reason.ts";
 import { failureOf, isUnrecoverable, stalledReason, UnrecoverableError } from "./job-errors.ts";
 import { retryDelayMs } from "./job-options.ts";
 import { scheduleOf } from "./job-schedulers.ts";
-import { hasCode, type JobStore } from "./job-store.ts";
+import type { JobStore } from "./job-store.ts";
 import { type Job, type JobOwner, jobOf, storedJobOf } from "./job.ts";
 import { notSupported } from "./refusals.ts";
 import type { JobProgress, WorkerOptions } from "./option-types.ts";

@@ -1,6 +1,6 @@
 /** What Queue, Worker and QueueEvents share: their queue, their options, and typed events. */
 import { EventEmitter } from "node:events";
-import { TrubaError } from "../base/errors.ts";
+import { hasCode } from "../base/errors.ts";
 import type { Truba } from "../client/truba.ts";
 import { JobStore } from "./job-store.ts";
 import type { RedisPlaces } from "./redis-places.ts";
@@ -105,6 +105,6 @@ export abstract class QueueBase<
 
   /** For work that nobody awaits. */
   protected readonly reportError = (error: unknown): void => {
-    if (!(error instanceof TrubaError && error.code === "CLOSED")) this.emit("error", error);
+    if (!hasCode(error, "CLOSED")) this.emit("error", error);
   };
 }

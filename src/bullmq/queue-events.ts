@@ -1,8 +1,8 @@
 /** Reports how the jobs of a queue end, whichever process runs them. */
-import { TrubaError } from "../base/errors.ts";
+import { hasCode, TrubaError } from "../base/errors.ts";
 import type { SeenEvent } from "../client/queues/queue-events.ts";
 import { alreadyRunning, failedReasonOf } from "./job-errors.ts";
-import { hasCode, idOf } from "./job-store.ts";
+import { idOf } from "./job-store.ts";
 import { keepRunning } from "./keep-running.ts";
 import { QueueBase } from "./queue-base.ts";
 import type { JobProgress, QueueEventsOptions } from "./option-types.ts";

@@ -1,6 +1,7 @@
 /** Runs a processor for the jobs of a queue, on a native worker. */
 import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
+import { hasCode } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import { type Placed, PlacedSet } from "../base/placed-set.ts";
 import { present } from "../base/present.ts";
@@ -8,7 +9,6 @@ import type { SeenTask } from "../client/queues/seen-task.ts";
 import type { Worker as NativeWorker } from "../client/queues/worker.ts";
 import { saysTooManyLosses } from "../protocol/reason.ts";
 import { alreadyRunning } from "./job-errors.ts";
-import { hasCode } from "./job-store.ts";
 import { keepRunning } from "./keep-running.ts";
 import {
   type Processing,

@@ -4,7 +4,7 @@
  * request.
  */
 import { assert } from "../base/assert.ts";
-import { type ErrorCode, TrubaError } from "../base/errors.ts";
+import { type ErrorCode, hasCode, TrubaError } from "../base/errors.ts";
 import { guardMethods } from "../base/surplus-arguments.ts";
 import { slotOf } from "../slots/slots.ts";
 import type { AnyRequest, RequestOf, ResponseOf, Verb } from "../protocol/verbs/requests.ts";
@@ -282,7 +282,7 @@ function leasesOf(task: Task<unknown>): RequestOf<"queue.check"> {
 
 /** Returns the operation that aborted a group, if the error names one. */
 export function refusalOf(error: unknown): GroupRefusal | undefined {
-  if (!(error instanceof TrubaError) || error.code !== "EXECABORT") return undefined;
+  if (!hasCode(error, "EXECABORT")) return undefined;
   const { cause } = error;
   return typeof cause === "object" && cause !== null && "index" in cause
     ? (cause as GroupRefusal)
@@ -291,7 +291,7 @@ export function refusalOf(error: unknown): GroupRefusal | undefined {
 
 /** Adds the keys and their slots to a CROSSSLOT error, so that the user can fix them. */
 function withKeys(error: unknown, recorded: readonly RecordedOperation[]): unknown {
-  if (!(error instanceof TrubaError) || error.code !== "CROSSSLOT") return error;
+  if (!hasCode(error, "CROSSSLOT")) return error;
   const bytes = new TextEncoder();
   const bySlot = new Map<number, string>();
   for (const { key } of recorded) {

@@ -3,7 +3,7 @@
  * its own. One request is in flight at a time, and the calls that come meanwhile share the next.
  */
 import { offAbort, onAbort } from "../base/abort.ts";
-import { TrubaError, errorText } from "../base/errors.ts";
+import { errorText, hasCode, TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import type { ProcessHold } from "../base/time/process-hold.ts";
 import { type Caller, isTriedAgain } from "../client/caller.ts";
@@ -116,8 +116,4 @@ export class SharedArchiveWaits {
       throw new TrubaError("NOTARCHIVED", text, { cause: error });
     }
   }
-}
-
-function hasCode(error: unknown, code: TrubaError["code"]): boolean {
-  return error instanceof TrubaError && error.code === code;
 }

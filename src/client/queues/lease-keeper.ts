@@ -6,7 +6,7 @@
  * After a lost connection it reclaims the tasks. Settlements need no reclaim: they name a lease.
  * A detached worker needs none to keep its tasks either, only to get their notices again.
  */
-import { TrubaError } from "../../base/errors.ts";
+import { hasCode } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import { PlacedSet } from "../../base/placed-set.ts";
 import type { Notice } from "../../protocol/notice.ts";
@@ -226,7 +226,7 @@ export class LeaseKeeper {
       if (held.fate === "acknowledged" || held.fate === "given back") return;
       // A report is not worth failing the work for.
       if (isNodeFull(error)) return;
-      if (error instanceof TrubaError && error.code === "LEASELOST") this.lose(held, error);
+      if (hasCode(error, "LEASELOST")) this.lose(held, error);
       throw error;
     }
   }

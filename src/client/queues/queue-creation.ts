@@ -1,5 +1,5 @@
 /** Creates a queue, or brings an existing one up to its definition. */
-import { TrubaError } from "../../base/errors.ts";
+import { hasCode, TrubaError } from "../../base/errors.ts";
 import type { RequestOf } from "../../protocol/verbs/requests.ts";
 import type { Caller } from "../caller.ts";
 import { warnOfIgnoredSettings } from "../definition-hints.ts";
@@ -20,7 +20,7 @@ export async function createQueue(
     const { created } = await caller.call("queue.create", { ...defined, ifAbsent }, options);
     if (created) return true;
   } catch (error) {
-    const exists = error instanceof TrubaError && error.code === "QUEUEEXISTS";
+    const exists = hasCode(error, "QUEUEEXISTS");
     if (!exists || !ifAbsent || !alter) throw error;
     await addPriorities(caller, defined, options);
     return false;
@@ -56,7 +56,7 @@ async function addPriorities(
   }
   const request = { order: "lowest", ...restoredDefaults(caller), ...defined } as const;
   await caller.call("queue.alter", request, { signal }).catch((cause: unknown) => {
-    if (!(cause instanceof TrubaError) || cause.code !== "BADPRIORITYRANGE") throw cause;
+    if (!hasCode(cause, "BADPRIORITYRANGE")) throw cause;
     throw new TrubaError("QUEUEEXISTS", cause.message, { cause });
   });
 }

@@ -1,5 +1,5 @@
 /** A queue's events as an async iterator. A cursor lets it resume after a reconnect or failover. */
-import { TrubaError } from "../../base/errors.ts";
+import { hasCode } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import type { QueueEventFields } from "../../protocol/results/queue-results.ts";
 import type { RequestOf, ResponseOf } from "../../protocol/verbs/requests.ts";
@@ -87,7 +87,7 @@ export function eventsOf<Result, Out>(
         }
       }
     } catch (error) {
-      const isClosed = error instanceof TrubaError && error.code === "CLOSED";
+      const isClosed = hasCode(error, "CLOSED");
       if (signal?.aborted !== true && !isClosed) throw error;
     }
   }

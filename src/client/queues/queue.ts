@@ -1,5 +1,5 @@
 /** The public API of a queue. */
-import { TrubaError } from "../../base/errors.ts";
+import { hasCode, TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import { present } from "../../base/present.ts";
 import { shown } from "../../base/shown-value.ts";
@@ -293,7 +293,7 @@ export class Queue<In, Out = In, Result = unknown, ResultInput = unknown> {
       const status = await this.#caller.call("queue.task", taskRequest(this.name, task), limited);
       return await decoded<TaskStatus<Out, Result>>(status, this.#definition);
     } catch (error) {
-      if (error instanceof TrubaError && error.code === "NOTASK") return undefined;
+      if (hasCode(error, "NOTASK")) return undefined;
       throw error;
     }
   }

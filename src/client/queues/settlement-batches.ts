@@ -4,7 +4,7 @@
  * response lists the lost leases.
  */
 import { must } from "../../base/assert.ts";
-import { TrubaError } from "../../base/errors.ts";
+import { hasCode } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import type { Lease, RequestOf } from "../../protocol/verbs/requests.ts";
 import { type Caller, isDiskFull, isNodeFull, isUnstorable } from "../caller.ts";
@@ -190,7 +190,7 @@ export class SettlementBatches {
     if (manner === withResults && (isNodeFull(error) || isUnstorable(error)))
       return this.#sendEach(batch);
     const mustWait = manner.verb === "queue.ack" && isNodeFull(error);
-    const isLost = error instanceof TrubaError && error.code === "LEASELOST";
+    const isLost = hasCode(error, "LEASELOST");
     for (const { held, resolve, reject } of batch) {
       if (isLost && meansLoss(manner, held)) this.#listener.lost(held, error);
       // A dead task must not run again, so only its reason is given up.

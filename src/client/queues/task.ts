@@ -1,5 +1,5 @@
 /** The consumer's handle on a delivered task. */
-import { TrubaError } from "../../base/errors.ts";
+import { hasCode, TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import { present } from "../../base/present.ts";
 import { shown } from "../../base/shown-value.ts";
@@ -288,7 +288,7 @@ export class Task<Out, ResultInput = unknown> implements AsyncDisposable {
     if (this.settled) return;
     await this.#keeper.giveBack(this.#held).catch((error: unknown) => {
       // If the lease is lost, the task is already back in the queue.
-      if (!(error instanceof TrubaError && error.code === "LEASELOST")) throw error;
+      if (!hasCode(error, "LEASELOST")) throw error;
     });
   }
 }

@@ -146,9 +146,8 @@ export class EventRows implements RowsOfQueues {
 
   /** Returns the number of the queue's last event, even if it has expired, or 0 if it had none. */
   lastOf(queue: number): number {
-    const table = this.#table;
     const address = this.#find(queue, counter);
-    return address === 0 ? 0 : table.slab.buffer(address).readDoubleLE(table.bodyStart(address));
+    return address === 0 ? 0 : this.#table.f64(address, 0);
   }
 
   /** Returns the number of the queue's retained events, in constant time. */
@@ -455,8 +454,7 @@ export class EventRows implements RowsOfQueues {
   #fieldsOf(address: number, event: number): BundledEvent {
     const bundle = this.#bundleAt(address);
     if (bundle === undefined) return this.#fieldsAt(address);
-    const last = this.#table.slab.buffer(address).readDoubleLE(this.#table.keyStart(address) + 8);
-    return bundle.at(bundle.count - 1 - (last - event));
+    return bundle.at(bundle.count - 1 - (this.#table.f64(address, eventAt) - event));
   }
 
   #fieldsAt(address: number): BundledEvent {
@@ -503,10 +501,8 @@ export class EventRows implements RowsOfQueues {
   }
 
   #taskKeyAt(address: number): Buffer | undefined {
-    const buffer = this.#table.slab.buffer(address);
-    const body = this.#table.bodyStart(address);
-    if ((buffer.readUInt8(body + 1) & flagKey) === 0) return undefined;
-    return textAt(buffer, body + fixedBytes);
+    if (!this.#hasFlag(address, flagKey)) return undefined;
+    return textAt(this.#table.slab.buffer(address), this.#table.bodyStart(address) + fixedBytes);
   }
 
   #keyOf(queue: number, event: number): Buffer {
