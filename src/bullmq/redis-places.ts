@@ -5,10 +5,10 @@
 import { notSupported } from "./refusals.ts";
 
 interface RedisOptions {
-  readonly url?: unknown;
-  readonly host?: unknown;
-  readonly port?: unknown;
-  readonly db?: unknown;
+  readonly url?: string;
+  readonly host?: string;
+  readonly port?: number | string;
+  readonly db?: number | string;
 }
 
 export class RedisPlaces {
@@ -33,11 +33,10 @@ export class RedisPlaces {
 function placeOf(connection: unknown): string | undefined {
   if (typeof connection !== "object" || connection === null) return undefined;
   const given: RedisOptions = Reflect.get(connection, "options") ?? connection;
-  const url = URL.canParse(String(given.url)) ? new URL(String(given.url)) : undefined;
-  const parts = url
+  const url = given.url && URL.canParse(given.url) ? new URL(given.url) : undefined;
+  const [host, port, db] = url
     ? [url.hostname, url.port, url.pathname.slice(1)]
     : [given.host, given.port, given.db];
-  const [host, port, db] = parts.map((part) => (part === undefined ? "" : `${part as string}`));
   if (!host && !port && !db) return undefined;
   return `${!host || host === "127.0.0.1" ? "localhost" : host}:${port || 6379}/${db || 0}`;
 }

@@ -32,6 +32,8 @@ suite("truba/bullmq in trouble", { timeout: 60_000 }, () => {
   after(() => db.close());
 
   const rateOf = async (name: string) => (await db.queue(name).stats()).rate;
+  const queueAt = (connection: object, prefix = "bull") =>
+    new front.Queue("twice", { connection, prefix });
   async function started(name: string, options = {}): Promise<Worker> {
     const worker = new front.Worker(name, idle, options);
     await once(worker, "drained");
@@ -39,14 +41,12 @@ suite("truba/bullmq in trouble", { timeout: 60_000 }, () => {
   }
 
   test("refuses two queues of one name that differ only in their Redis database", async () => {
-    const make = (connection: object, prefix = "bull") =>
-      new front.Queue("twice", { connection, prefix });
     const queues = [
-      make({ host: "127.0.0.1", port: 6379 }),
-      make({ url: "redis://:secret@localhost" }),
-      make({ options: { host: "localhost", db: 0 } }),
-      make({}),
-      make({ db: 1 }, "other"),
+      queueAt({ host: "127.0.0.1", port: 6379 }),
+      queueAt({ url: "redis://:secret@localhost" }),
+      queueAt({ options: { host: "localhost", db: 0 } }),
+      queueAt({}),
+      queueAt({ db: 1 }, "other"),
     ];
     assert.throws(() => new front.Worker("twice", idle, { connection: { db: 1 } }), {
       code: "NOTSUPPORTED",

@@ -68,7 +68,7 @@ test("a worker warns once of a schema that generates a default, but not of a con
   await until(() => handled === 8);
   assert.deepEqual(
     warnings()
-      .map((text) => /the schema of (.*) generates a value/.exec(text)?.[1])
+      .map((text) => String(/the schema of (.*) generates a value/.exec(text)?.[1]))
       .sort(),
     ['queue "random"', 'session kind "random"'],
   );
