@@ -1,5 +1,6 @@
 /** Names the work that waits because memory or a disk is nearly full, and the remedy. */
 import type { Logger } from "../base/logger.ts";
+import type { MachineStack } from "../machines/stack.ts";
 import type { Partition } from "../partition/partition.ts";
 import { workflowOfKind } from "../protocol/workflow-names.ts";
 
@@ -8,6 +9,7 @@ interface WatchedNode {
 }
 
 const namedMaxCount = 3;
+const pinnedMinRatio = 0.1;
 
 export class WorkWatch {
   warning: string | undefined;
@@ -34,7 +36,7 @@ export class WorkWatch {
     const probingKinds = stacks.flatMap(({ sessions }) => sessions.probingKinds.map(kindText));
     const probing = new Set([...queuesThatAre("probing"), ...probingKinds]);
     const keeping = new Set(queuesThatAre("keeping"));
-    const pinning = new Set(queuesThatAre("pinning"));
+    const pinning = new Set(mayNeedPurgeOfDone(stacks) ? queuesThatAre("pinning") : []);
     const finishing = new Set(queuesThatAre("finishing").filter((name) => !keeping.has(name)));
     const held = new Set(stacks.flatMap(({ sessions }) => sessions.heldKinds.map(kindText)));
     const warnings = new Map<string, string>();
@@ -51,7 +53,7 @@ export class WorkWatch {
     if (pinning.size > 0)
       warnings.set(
         "pinning",
-        `memory or disk is full, and the done tasks that keepDone keeps in ${listed(pinning)} do not expire; tasks that would add to them may wait. Add capacity, or drop them and free their keys with "truba queue purge NAME --state done", and give keepDone (or removeOnComplete) a count`,
+        `memory or disk is full, and the done tasks that keepDone keeps in ${listed(pinning)} do not expire; tasks that would add to them may wait. Add capacity, or drop them and free their keys with "truba queue purge NAME --state done", and give keepDone (or removeOnComplete) a lower count`,
       );
     if (finishing.size > 0)
       warnings.set(
@@ -70,6 +72,16 @@ export class WorkWatch {
     this.probingCount = probing.size;
     this.warning = [...warnings.values()].join("; ") || undefined;
   }
+}
+
+/** That purge frees keys, so it is not advised for a few done tasks beside a backlog that drains. */
+function mayNeedPurgeOfDone(stacks: readonly MachineStack[]): boolean {
+  const refusesResults = ({ pressure }: MachineStack): boolean =>
+    pressure.has("refusesResults") || pressure.has("diskRefusesResults");
+  const excess = stacks
+    .map(({ queues }) => queues.dashboard.taskCounts)
+    .reduce((sum, { pinned, others }) => sum + pinned - others * pinnedMinRatio, 0);
+  return excess >= 0 || stacks.some(refusesResults);
 }
 
 function kindText(kind: string): string {

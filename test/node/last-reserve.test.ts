@@ -51,6 +51,24 @@ suite("the last reserve", () => {
       assert.equal(steps, 200);
     });
 
+  for (const [doneCount, isNamed] of [
+    [10, false],
+    [150, true],
+  ] as const)
+    test(`status ${isNamed ? "advises" : "does not advise"} a purge of ${doneCount} done tasks beside a backlog`, async () => {
+      await using world = await openWorld(2);
+      const { node, db, clock } = world;
+      const [sent, backlog] = [db.queue("sent"), db.queue("default")];
+      await sent.create();
+      for (let at = 0; at < doneCount; at++) {
+        await sent.push(text(4_000), { keepDone: { count: 1_000 } });
+        await (await sent.pop())?.ack();
+      }
+      while (await backlog.push(text(4_000)).then(Boolean, () => false));
+      await clock.advance("3s");
+      assert.equal(/keepDone keeps in queue "sent"/.test(node.workWatch.warning ?? ""), isNamed);
+    });
+
   test("status names a held run that does not fit, and its removal frees the node", async () => {
     await using world = await openWorld(2);
     const { node, runs, clock } = world;

@@ -2,7 +2,7 @@
 import { limits } from "../../base/limits.ts";
 import type { QueueActivity } from "../../protocol/overview.ts";
 import { detached, ownerText } from "../owner.ts";
-import { leased, waiting } from "./rows/delivery-row.ts";
+import { dead, leased, waiting } from "./rows/delivery-row.ts";
 import type { QueueTables } from "./queue-tables.ts";
 import type { QueueState } from "./queue.ts";
 
@@ -62,6 +62,16 @@ export class QueueDashboard {
     const { context, events } = this.#tables;
     if (!context.pressure.has("refusesData")) return [];
     return this.#namesOf(({ number }) => events.pinnedCountOf(number) > 0);
+  }
+
+  /** The done tasks that never expire, and the unfinished or dead ones. */
+  get taskCounts(): { pinned: number; others: number } {
+    const counts = { pinned: 0, others: 0 };
+    for (const queue of this.#tables.all) {
+      counts.pinned += this.#tables.events.pinnedCountOf(queue.number);
+      counts.others += queue.size + queue.count(dead);
+    }
+    return counts;
   }
 
   activity(asked: { queue: string; sinceMs: number; nowMs: number }): QueueActivity | undefined {
