@@ -247,6 +247,10 @@ export class SessionKeeper {
   end(held: HeldSession, fate: "deleted" | "stored"): void {
     held.end(fate);
     this.#untrack(held);
+    if (fate === "stored" || held.signals.length <= (held.readSignalsCount ?? Infinity)) return;
+    held.readSignalsCount = held.signals.length;
+    const text = `deleting session ${held.session} drops signals that its holder has not read; check session.signals before a delete`;
+    this.caller.logger.warn({}, text);
   }
 
   /** Repeats a handler's write while the node is full. The session keeps its heartbeats. */

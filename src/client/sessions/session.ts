@@ -59,6 +59,7 @@ export class Session<In, Out = In> implements AsyncDisposable {
     this.#facts = facts;
     this.#records = facts.records;
     this.#placed = [...facts.records];
+    parts.held.readSignalsCount = 0;
     parts.held.onSignal = (signal) => this.#addSignal(signal);
     for (const signal of parts.held.signals) this.#addSignal(signal);
   }
@@ -111,10 +112,12 @@ export class Session<In, Out = In> implements AsyncDisposable {
 
   /**
    * The signals with a record that have arrived during this delivery, oldest first. When the
-   * session is stored they become records, and it is due at once. `delete` drops them.
+   * session is stored they become records, and it is due at once. `delete` drops them, and logs
+   * a warning if you have not read them.
    * @example const isCancelled = session.signals.some(({ record }) => record.step === "cancel");
    */
   get signals(): readonly SessionSignal<Out>[] {
+    this.#parts.held.readSignalsCount = this.#signals.length;
     return this.#signals;
   }
 

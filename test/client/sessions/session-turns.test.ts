@@ -56,6 +56,20 @@ for (const way of ways) {
       assert.deepEqual(seen, ["cancel", true, ["cancel"]]);
     });
 
+    test("a delete warns of the signals that its holder has not read", async (t) => {
+      const { mock } = t.mock.method(console, "warn", () => {});
+      const orders = await kind();
+      for (const reads of [true, false]) {
+        const own = await orders.new("a");
+        await orders.signal(own.id, "cancel");
+        await own.touch();
+        if (reads) assert.equal(own.signals.length, 1);
+        await own.delete();
+        assert.equal(mock.callCount(), reads ? 0 : 1);
+      }
+      assert.match(String(mock.calls[0]?.arguments[0]), /drops signals .* session\.signals/);
+    });
+
     test("a detached holder receives signals with the response to its next write", async () => {
       const orders = await kind();
       const own = await orders.new("a", { detached: true });
