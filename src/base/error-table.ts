@@ -448,7 +448,7 @@ export const errorKinds = {
     status: 503,
     retryable: true,
     meaning:
-      "The node has stopped because it can no longer make writes durable. The request was not executed. From the node of `open` without `shared`, it names the cause and is not retryable.",
+      "The node has stopped because it can no longer make writes durable. The request was not executed. In a database that was opened without `shared`, the message names the cause, and a retry cannot succeed.",
   },
   NOTARCHIVED: {
     status: 504,
@@ -461,7 +461,7 @@ export const errorKinds = {
     status: 500,
     retryable: true,
     meaning:
-      "Another process is using the data directory. The message identifies that process. Nothing was opened. Processes on one machine can all use it with open(directory, { shared: true }). As the cause of an emergency stop: the open directory was deleted, replaced or taken over.",
+      "Another process is using the data directory. The message identifies that process. Nothing was opened. Processes on one machine can all use it with open(directory, { shared: true }). It is also the cause of an emergency stop if the open directory was deleted, replaced or taken over.",
   },
   DATADAMAGED: {
     status: 500,

@@ -75,7 +75,8 @@ export interface QueueOptions<
   /** The number of deliveries after which a task is dead; 0 = unlimited. Default 20. */
   readonly maxDeliveries?: number;
   /**
-   * This many lost workers or leases cost a task no attempt; one more makes it dead. Default: each
+   * How often a task may lose its worker or lease without using up an attempt. The next loss makes
+   * it dead. Default: each
    * counts towards `maxDeliveries`.
    */
   readonly maxLosses?: number;

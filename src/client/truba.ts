@@ -63,7 +63,7 @@ import { Workflows } from "./workflows/workflows.ts";
 
 /** Options of every client, however it is connected. */
 export interface TrubaOptions {
-  /** The time limit of a call over all its attempts, on top of its `wait`. Default 30 s. */
+  /** The time limit of a call over all its attempts, in addition to its `wait`. Default 30 s. */
   readonly timeout?: Duration;
   /** The package `@opentelemetry/api`, for one trace per task and session. Default: no spans. */
   readonly opentelemetry?: OpenTelemetry;

@@ -148,7 +148,8 @@ export class EmbeddedTruba extends Truba {
   }
 
   /**
-   * Enables this version's features for a PostgreSQL log or a shared directory, once all run it.
+   * Enables this version's features for a PostgreSQL log or a shared directory, once all
+   * processes run this version.
    * Older versions cannot open the log afterwards. Calling it again has no effect. `without` names
    * dead instances to skip. Resolves with the new feature level.
    *

@@ -3,7 +3,7 @@
  * node, and the one that holds the lock also runs it. So there is no election: a client
  * that finds nobody listening tries the lock. A connected process does nothing for the lock.
  */
-import { TrubaError, errorText } from "../base/errors.ts";
+import { TrubaError, errorText, hasCode } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import type { Logger } from "../base/logger.ts";
 import type { Connection } from "../base/network/network.ts";
@@ -75,7 +75,7 @@ export class SharedFolder {
     const { own, clock } = this.#parts;
     const gap = this.#gap;
     if (own === undefined || gap === undefined) return false;
-    if (gap.error !== undefined && !isLocked(gap.error)) return false;
+    if (gap.error !== undefined && !hasCode(gap.error, "DATALOCKED")) return false;
     return clock.monotonicMs() - gap.sinceMs < limits.sharedTakeoverMaxMs;
   }
 
@@ -182,7 +182,7 @@ export class SharedFolder {
         }
       }
       if (gap.error instanceof ArchiveLocked) throw gap.error;
-      if (gap.error !== undefined && !isLocked(gap.error)) throw gap.error;
+      if (gap.error !== undefined && !hasCode(gap.error, "DATALOCKED")) throw gap.error;
       const record = directory.restoringRecord;
       if (record !== undefined && record !== gap.restoringRecord && !this.#hasOpened) {
         // Only a heartbeat extends the wait, since the owner may be dead or paused.
@@ -192,7 +192,9 @@ export class SharedFolder {
       }
       if (nowMs >= endMs && record !== undefined) throw restoring(directory);
       if (nowMs >= endMs)
-        throw isLocked(gap.error) ? notShared(directory, gap.error) : noOwner(directory);
+        throw hasCode(gap.error, "DATALOCKED")
+          ? notShared(directory, gap.error)
+          : noOwner(directory);
       await delay(clock, Math.min(lockEveryMs / 5, endMs - nowMs));
     }
   }
@@ -227,10 +229,6 @@ export class SharedFolder {
     });
     return (this.#change = tracked);
   }
-}
-
-function isLocked(error: unknown): boolean {
-  return error instanceof TrubaError && error.code === "DATALOCKED";
 }
 
 function notShared(directory: SharedDirectory, locked: unknown): TrubaError {

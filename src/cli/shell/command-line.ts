@@ -1,4 +1,5 @@
 /** Writes commands that a user can paste into a POSIX shell. */
+import { shellWord } from "../../base/shell-word.ts";
 import type { NamedRun } from "../../protocol/retry-preview.ts";
 import { defaultAddress } from "../address-flag.ts";
 import type { NodeFlags } from "../connection-flags.ts";
@@ -11,18 +12,13 @@ export function runCommandLine(
   flags: NodeFlags,
 ): string {
   const given = map === undefined ? [workflow, id] : [workflow, id, map];
-  const names = given.map(quoted);
-  const rest = [...options, ...connectionWords(flags)].map(quoted);
+  const names = given.map(shellWord);
+  const rest = [...options, ...connectionWords(flags)].map(shellWord);
   // The secret must not appear in a message.
   if (flags.token !== undefined) rest.push("--token", '"$TRUBA_TOKEN"');
   const looksLikeFlag = given.some((name) => name.startsWith("-"));
   const words = looksLikeFlag ? [...rest, "--", ...names] : [...names, ...rest];
   return `truba workflow ${verb} ${words.join(" ")}`;
-}
-
-/** Quotes the text as one word. */
-export function quoted(text: string): string {
-  return /^[\w.:-]+$/.test(text) ? text : `'${text.replaceAll("'", String.raw`'\''`)}'`;
 }
 
 function connectionWords({ address, folder, tls, ca, cert, key }: NodeFlags): string[] {

@@ -8,7 +8,7 @@ import { runText } from "../../protocol/workflow-names.ts";
 import { isOpenRun } from "../../protocol/verbs/workflow-fields.ts";
 import { counted, momentText } from "../output.ts";
 import { errorText } from "../repl/run-text.ts";
-import { quoted } from "./command-line.ts";
+import { shellWord } from "../../base/shell-word.ts";
 import type { Values } from "./values.ts";
 
 /** A sentence, a failure with exit code 1, or `undefined` if the response is to be printed. */
@@ -79,7 +79,7 @@ function answerOutcome(
   if (state === undefined) return `Asked ${run(given)}; the question's id is ${question}.`;
   if (state === "rejected")
     return { failure: `${run(given)} has rejected the question: ${errorText(error)}` };
-  const option = "name" in given ? `--question ${quoted(question)}` : "--wait 1m";
+  const option = "name" in given ? `--question ${shellWord(question)}` : "--wait 1m";
   const advice =
     state === "abandoned" ? "" : `; to wait for the answer, repeat the command with ${option}`;
   return { failure: (errorText(error) ?? `the question is ${state}`) + advice };

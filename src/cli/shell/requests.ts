@@ -17,7 +17,7 @@ import { plainText } from "../repl/answer-text.ts";
 import { type CommandSender, NoReplyError } from "../repl/command-sender.ts";
 import { fieldsOf, textOf } from "../repl/reply-fields.ts";
 import { takesRequestId } from "../repl/verb-usage.ts";
-import { quoted } from "./command-line.ts";
+import { shellWord } from "../../base/shell-word.ts";
 import { isPaged, type ShellVerb } from "./shell-verbs.ts";
 import { type Values, type Word, wordsOf } from "./values.ts";
 
@@ -73,7 +73,8 @@ export class VerbRequests {
       const after = cursorOf(must(items.at(-1)));
       const more = itemsOf(await this.#page({ after, count: "1", ...size }));
       if (more.length === 0) break;
-      if (!all) return { reply, rest: `add --all, or --after ${quoted(after)} for the next page` };
+      if (!all)
+        return { reply, rest: `add --all, or --after ${shellWord(after)} for the next page` };
       items.push(...more);
     }
     return { reply };

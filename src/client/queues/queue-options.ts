@@ -57,7 +57,7 @@ export type TaskOptions = {
    * queue's window, unless it has a `dedupRule`.
    */
   readonly dedup?: string;
-  /** How long `dedup` stays taken, and what a push onto it does. Not for `pushMany`. */
+  /** How long the `dedup` id stays in use, and what a second push does. Not for `pushMany`. */
   readonly dedupRule?: DedupRule;
   /**
    * Your identifier for the task, up to 1 KiB. It is unique in the queue until the task ends or

@@ -60,7 +60,7 @@ export interface WorkOptions<Out = unknown, DeadOut = Out> {
   /** Stops the worker: it takes no more tasks and finishes the running ones. */
   readonly signal?: AbortSignal;
   /**
-   * Receives handler errors, failed settlements, the refusal for which a finished task waits, and
+   * Receives handler errors, failed settlements, the error of a full node that delays a result, and
    * the error that ended the worker. Without it they are logged (`logger` of `open`, else the
    * console), at most once in ten seconds.
    *

@@ -6,7 +6,7 @@
 import { offAbort, onAbort } from "../../base/abort.ts";
 import { must } from "../../base/assert.ts";
 import type { Environment } from "../../base/environment.ts";
-import { TrubaError, asError } from "../../base/errors.ts";
+import { TrubaError, asError, hasCode } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import { retryDelayMs } from "../../base/objects/retrying-store.ts";
 import { delay } from "../../base/time/clock.ts";
@@ -85,7 +85,8 @@ export class Shipper {
       await this.#writer.connect(timeout.signal);
     } catch (error) {
       // Keys that have worked may expire, and that must not keep the database down.
-      const isMistake = error instanceof ArchiveRefusal || (!isKnown && isBadConfig(error));
+      const isMistake =
+        error instanceof ArchiveRefusal || (!isKnown && hasCode(error, "BADCONFIG"));
       if (needsStore || isMistake || !isOperational(error)) throw error;
     } finally {
       timer.cancel();
@@ -102,7 +103,10 @@ export class Shipper {
       this.#stop.signal.throwIfAborted();
       if (this.#parts.node.failure !== undefined) throw this.#parts.node.failure;
       if (this.#bases.failure !== undefined) throw this.#bases.failure;
-      if (isBadConfig(this.failure) || this.#failuresCount >= limits.archiveAttemptsMaxCount)
+      if (
+        hasCode(this.failure, "BADCONFIG") ||
+        this.#failuresCount >= limits.archiveAttemptsMaxCount
+      )
         throw must(this.failure);
       await delay(this.#environment.clock, pollMs);
     }
@@ -289,7 +293,3 @@ export class Shipper {
 
 /** How often a start or a stop checks on a base. */
 const pollMs = 5;
-
-function isBadConfig(error: unknown): boolean {
-  return error instanceof TrubaError && error.code === "BADCONFIG";
-}

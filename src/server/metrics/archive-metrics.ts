@@ -18,7 +18,7 @@ export function archiveMetrics(report: () => ArchiveReport | undefined): readonl
     ),
     archive(
       "base_timestamp_seconds",
-      "Unix time when the archive's last base ended; 0 if none is known.",
+      "Unix time when the archive's last full backup ended; 0 if none is known.",
       ({ baseAtMs = 0 }) => baseAtMs / 1_000,
     ),
     archive(

@@ -135,7 +135,7 @@ function logMetrics(node: Node, freeBytes: MetricsSources["freeBytes"]): readonl
     ),
     metric(
       "truba_log_pinned",
-      "1 while the log stays above its bound. The label `group` then names what keeps it there.",
+      "1 while the log cannot be trimmed to its usual size. The label `group` then names the cause.",
       () => (logWatch.pin === undefined ? 0 : samplesBy("group", { [logWatch.pin.group]: 1 })),
     ),
     metric(
@@ -359,7 +359,7 @@ function memoryMetrics({ memory, workWatch }: Node): readonly Metric[] {
     ),
     metric(
       "truba_open_breakers",
-      "Queues, kinds and workflows that only probe, because their failures have no room.",
+      "Queues, kinds and workflows that deliver only probes, because the node has no capacity to record their failures.",
       () => workWatch.probingCount,
     ),
     metric("truba_memory_full", "1 while new data is rejected with MEMORYFULL.", () =>

@@ -23,7 +23,7 @@ export function valueMetrics(values: ValueStore): readonly Metric[] {
     metric("truba_values_cache_hits_total", "Values found in the cache.", () => values.status.hits),
     metric(
       "truba_values_cache_misses_total",
-      "Values that a request had to wait for.",
+      "Values that had to be read from disk for a request.",
       () => values.status.misses,
     ),
     metric(
