@@ -96,6 +96,8 @@ export interface DatabaseState {
   readonly inbox?: InboxSummary | undefined;
   /** Why the database is unavailable; `undefined` while it responds. */
   readonly trouble: string | undefined;
+  /** Set while the database responds, but this node's heartbeats fail. */
+  readonly heartbeatWarning?: string | undefined;
   /** Whether notifications arrive; otherwise the node polls. */
   readonly notifies: boolean;
   /** How often a partition's log was found to have lost entries since the node started. */

@@ -12,6 +12,10 @@ export class Lane {
     this.#connect = connect;
   }
 
+  get isConnected(): boolean {
+    return this.#session?.isBroken === false;
+  }
+
   run<T>(work: (session: PostgresSession) => Promise<T>): Promise<T> {
     const result = this.#tail.then(() => this.#run(work));
     this.#tail = result.catch(() => this.disconnect());
@@ -33,7 +37,7 @@ export class Lane {
   }
 
   async #run<T>(work: (session: PostgresSession) => Promise<T>): Promise<T> {
-    if (!this.#isClosed && this.#session?.isBroken !== false) this.#session = await this.#connect();
+    if (!this.#isClosed && !this.isConnected) this.#session = await this.#connect();
     if (this.#isClosed || this.#session === undefined)
       throw new TrubaError("STOPPED", "the connection to the database is closed");
     return work(this.#session);

@@ -33,7 +33,7 @@ import {
   readFacts,
 } from "./primary.ts";
 import { ownerRemedy, quoted, unsynced, wallMsSql } from "./schema.ts";
-import type { PostgresSession } from "./session.ts";
+import type { PostgresSession, Row } from "./session.ts";
 import { checkSchemaComplete } from "./schema-completeness.ts";
 import { Vacuum } from "./vacuum.ts";
 import { ValueTables } from "./value-tables.ts";
@@ -122,7 +122,7 @@ export class PostgresDatabase implements LogDatabase {
 
   async beat(node: number, facts: string): Promise<NodeRow[]> {
     const nodes = `${this.#schema}.nodes`;
-    const rows = await this.#side.query(
+    const rows = await this.#queryOnAnyLane(
       `WITH written AS (
          INSERT INTO ${nodes} SELECT $1::bigint, ${wallMsSql}, $2 FROM ${unsynced}, pg_notify($3, '')
          ON CONFLICT (node) DO UPDATE SET beat = excluded.beat, facts = excluded.facts RETURNING beat),
@@ -151,6 +151,23 @@ export class PostgresDatabase implements LogDatabase {
     this.#side.close();
     this.#reads.close();
     this.#background.close();
+  }
+
+  /**
+   * Uses the main connection if the server refuses another, for example at its connection limit.
+   * A node that works but has no heartbeat would count as dead, and lose its work to the others.
+   */
+  async #queryOnAnyLane(text: string, values: unknown[]): Promise<Row[]> {
+    let isConnected = false;
+    try {
+      return await this.#side.run((session) => {
+        isConnected = true;
+        return session.query(text, values);
+      });
+    } catch (error) {
+      if (isConnected || !this.#main.isConnected) throw error;
+      return this.#main.query(text, values);
+    }
   }
 
   async #connect(listens: boolean): Promise<PostgresSession> {

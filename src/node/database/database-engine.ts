@@ -197,8 +197,21 @@ export class DatabaseEngine implements Engine {
         throw new TrubaError("NOQUORUM", must(this.logs[0]).outage);
       await delay(clock, 2);
     }
+    await this.#listed();
     await this.#endUnlisted();
     void this.#inbox.check();
+  }
+
+  /** Another node that starts would release the work of an unlisted one at once. */
+  async #listed(): Promise<void> {
+    const { clock } = this.#opened;
+    const endMs = clock.monotonicMs() + limits.storeAnswerMaxMs;
+    while (!this.view.isListed) {
+      if (this.#failure !== undefined) throw this.#failure;
+      if (clock.monotonicMs() > endMs) throw new TrubaError("NOQUORUM", this.view.failureText);
+      await delay(clock, limits.databaseRetryMaxMs);
+      await this.view.sendHeartbeat();
+    }
   }
 
   /** Ends the writers of unlisted nodes. Short-lived processes exit before those would time out. */
@@ -240,6 +253,7 @@ export class DatabaseEngine implements Engine {
       schema: inbox.schema,
       inbox: this.#inbox.summary,
       trouble: this.#logs.trouble,
+      heartbeatWarning: this.view.warning,
       losses: this.#lost.reduce((sum, { losses }) => sum + losses, 0),
       lostOperations: this.#lost.reduce((sum, { operations }) => sum + operations, 0),
     };

@@ -1,8 +1,9 @@
 /** The nodes that share a database. Once a second, each writes its own row and reads the others. */
 import type { Clock } from "../../base/time/clock.ts";
-import { TrubaError } from "../../base/errors.ts";
+import { TrubaError, errorText } from "../../base/errors.ts";
 import { type Build, buildOf } from "../../base/feature-level.ts";
 import { limits } from "../../base/limits.ts";
+import type { Logger } from "../../base/logger.ts";
 import type {
   ClusterView,
   DatabaseState,
@@ -35,6 +36,7 @@ export interface DatabaseNodeFacts
 interface DatabaseNodesParts {
   readonly database: LogDatabase;
   readonly clock: Clock;
+  readonly logger: Logger;
   readonly node: number;
   readonly deadAfterMs: number;
   readonly workers: WorkerLists;
@@ -52,6 +54,8 @@ interface Member extends DatabaseNodeFacts {
 
 /** A heartbeat older than this is overdue. */
 const overdueMs = 1_500;
+/** Fewer failed heartbeats may belong to the beginning or the end of an outage. */
+const failuresMaxCount = 3;
 
 export class DatabaseNodes implements ClusterView, NodeWatch {
   /** The database replicates the data, so Truba counts it as one replica. */
@@ -69,13 +73,16 @@ export class DatabaseNodes implements ClusterView, NodeWatch {
   #beating: Promise<void> | undefined;
   /** The number of heartbeats that found a later incarnation in this node's row. */
   #overwritten = 0;
+  /** The consecutive heartbeats that have failed while the exchanges succeeded. */
+  #failures = 0;
+  #errorText = "no response";
 
   constructor(parts: DatabaseNodesParts) {
     this.#parts = parts;
     this.deadAfterTicks = Math.ceil(parts.deadAfterMs / 1_000);
   }
 
-  /** Sends a heartbeat, or joins one in flight. Never rejects: the exchanges report outages. */
+  /** Sends a heartbeat, or joins one in flight. Never rejects. */
   sendHeartbeat(): Promise<void> {
     const { database, node, clock } = this.#parts;
     const askedMs = clock.monotonicMs();
@@ -85,9 +92,23 @@ export class DatabaseNodes implements ClusterView, NodeWatch {
     this.#beating ??= database
       .beat(node, JSON.stringify({ ...this.#parts.facts(), workers }))
       .then((rows) => this.#read(rows, askedMs))
-      .catch(() => {})
+      .catch((error: unknown) => this.#failed(error))
       .finally(() => (this.#beating = undefined));
     return this.#beating;
+  }
+
+  /** Whether a heartbeat has succeeded. Until then, the others take this node for dead. */
+  get isListed(): boolean {
+    return this.#readAtMs > -Infinity;
+  }
+
+  /** Set while only the heartbeats fail. The exchanges report an outage of the whole database. */
+  get warning(): string | undefined {
+    return this.#failures < failuresMaxCount ? undefined : this.failureText;
+  }
+
+  get failureText(): string {
+    return `this instance cannot write its heartbeat to the table nodes in ${this.#parts.database.name}: ${this.#errorText}; until that is corrected, other instances may release its work, and it does not release the work of dead instances`;
   }
 
   /**
@@ -221,6 +242,12 @@ export class DatabaseNodes implements ClusterView, NodeWatch {
     return this.#parts.clock.monotonicMs() - this.#readAtMs;
   }
 
+  #failed(error: unknown): void {
+    this.#errorText = errorText(error);
+    this.#failures = this.#parts.state().trouble === undefined ? this.#failures + 1 : 0;
+    if (this.#failures === failuresMaxCount) this.#parts.logger.warn({}, this.failureText);
+  }
+
   #read(rows: readonly NodeRow[], askedMs: number): void {
     const members = rows.map(({ facts, ...row }): Member =>
       Object.assign(JSON.parse(facts) as DatabaseNodeFacts, row),
@@ -228,6 +255,8 @@ export class DatabaseNodes implements ClusterView, NodeWatch {
     this.#others = members.filter(({ node }) => node !== this.#parts.node);
     if (askedMs - this.#readAtMs > overdueMs) this.#steadySinceMs = askedMs;
     this.#readAtMs = askedMs;
+    if (this.warning !== undefined) this.#parts.logger.info({}, "heartbeats succeed again");
+    this.#failures = 0;
     const own = members.find(({ node }) => node === this.#parts.node);
     // Two processes with the same identity would keep ending each other's writers.
     if ((own?.startedMs ?? 0) <= this.#parts.facts().startedMs || ++this.#overwritten < 3) return;

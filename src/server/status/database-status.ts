@@ -30,7 +30,7 @@ export function databaseStatus(node: Node): DatabaseStatus | undefined {
 
 export function databaseWarning({ database }: ClusterView): string | undefined {
   if (database?.trouble !== undefined) return `the database is unavailable: ${database.trouble}`;
-  if (database === undefined || database.losses === 0) return undefined;
+  if (database === undefined || database.losses === 0) return database?.heartbeatWarning;
   const text = "the database has lost acknowledged writes since this node started";
   if (database.lostOperations === 0) return text;
   return `${text}, at least ${database.lostOperations} of them made through this node`;

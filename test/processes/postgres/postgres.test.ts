@@ -8,6 +8,7 @@ import { ProcessClock } from "../../../simulator/process-clock.ts";
 import { must } from "../../../src/base/assert.ts";
 import { MemoryFileSystem } from "../../../src/base/files/memory-file-system.ts";
 import { SystemClock } from "../../../src/base/time/system-clock.ts";
+import { databaseWarning } from "../../../src/server/status/database-status.ts";
 import { LossyProxy } from "../../client/lossy-proxy.ts";
 import { inboxContract } from "../../contract/inbox.ts";
 import { ask, logDatabaseContract, shop } from "../../contract/log-database.ts";
@@ -21,7 +22,12 @@ import {
   instance,
   databaseOf,
 } from "../../support/postgres/instances.ts";
-import { PostgresServer, noPooler, noPostgres } from "../../support/postgres/postgres-server.ts";
+import {
+  PostgresServer,
+  noPooler,
+  noPostgres,
+  urlOf,
+} from "../../support/postgres/postgres-server.ts";
 
 // @inputs test/postgres/format-1.sql
 
@@ -252,6 +258,41 @@ suite("the log on PostgreSQL", { skip: noPostgres }, () => {
         code: "DATADAMAGED",
         message: /entry 2 of partition 0/,
       });
+    });
+
+    test("P4: a node that loses its second connection for good keeps its work", async () => {
+      const log = freshLog(server);
+      const role = log.schema;
+      await server.sql(`CREATE ROLE ${role} LOGIN; GRANT CREATE ON DATABASE postgres TO ${role}`);
+      await using holder = await instance({ ...log, url: urlOf([server.port], role) });
+      await using other = await instance(log, { deadAfterMs: 3_000 });
+      await tasksOf(holder).push("a task");
+      const task = must(await tasksOf(holder).pop({ lease: "1h" }));
+      await server.sql(`ALTER ROLE ${role} CONNECTION LIMIT 1`);
+      const ofRole = `FROM pg_stat_activity WHERE usename = '${role}'`;
+      await server.sql(`SELECT pg_terminate_backend(pid) ${ofRole} AND query NOT LIKE 'CALL %'`);
+      const beats = `SELECT beat FROM ${log.schema}.nodes WHERE node = `;
+      const beatOf = async ({ node }: Instance) =>
+        Number(await server.sql(beats + node.identity.nodeId));
+      const endMs = (await beatOf(other)) + 6_000;
+      await eventually(async () => (await beatOf(other)) > endMs);
+      assert.equal(await server.sql(`SELECT count(*) ${ofRole}`), "1");
+      assert.equal(await waiting(other), 0);
+      await task.ack();
+    });
+
+    test("a node whose heartbeats fail says so, and another does not start", async () => {
+      const log = freshLog(server);
+      await using a = await instance(log);
+      await server.sql(
+        `ALTER TABLE ${log.schema}.nodes ADD CONSTRAINT refuse CHECK (false) NOT VALID`,
+      );
+      const message = /cannot write its heartbeat.*"refuse".*may release its work/;
+      await assert.rejects(instance(log), { code: "NOQUORUM", message });
+      await eventually(() => message.test(databaseWarning(a.node.cluster) ?? ""));
+      assert.equal(a.said.filter((line) => message.test(line)).length, 1);
+      await server.sql(`ALTER TABLE ${log.schema}.nodes DROP CONSTRAINT refuse`);
+      await eventually(() => databaseWarning(a.node.cluster) === undefined);
     });
 
     test("a full database rejects requests with its own error text, and the node recovers", async () => {
