@@ -1,5 +1,7 @@
 /** Byte streams between processes. `NodeNetwork` uses TCP; the simulator's network adds faults. */
 export interface Network {
+  /** Whether its connections use TLS. */
+  readonly isEncrypted?: boolean;
   /** `port` 0 picks a free port. Throws the system's error (EADDRINUSE, EACCES, …). */
   listen(address: Address, accept: (connection: Connection) => void): Promise<Listener>;
   /** Aborting `signal` cancels an attempt that has not connected yet, and rejects the promise. */
@@ -51,6 +53,8 @@ export interface Encryption {
    * `closed`.
    */
   accept(plain: Connection, first: Uint8Array): Connection;
+  /** Calls the listener with OpenSSL's code whenever a client's certificate is missing or invalid. */
+  onRefusedCertificate(listener: (reason: string) => void): void;
 }
 
 export interface Connection {

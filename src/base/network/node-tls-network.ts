@@ -28,6 +28,7 @@ export class TlsContextCache {
 
 /** Connects over TLS, and verifies the server's certificate and name. Cannot listen. */
 export class NodeTlsNetwork implements Network {
+  readonly isEncrypted = true;
   /** Read for each new connection, so it can be replaced at runtime. */
   trust: TlsTrust;
   readonly #contexts: TlsContextCache;

@@ -5,6 +5,7 @@
 import type { Socket } from "node:net";
 import { createServer, type Server, type TlsOptions, type TLSSocket } from "node:tls";
 import { assert } from "../assert.ts";
+import { systemErrorCode } from "../errors.ts";
 import { limits } from "../limits.ts";
 import type { Address, Connection, ConnectionEvents, Encryption } from "./network.ts";
 import { NodeConnection } from "./node-connection.ts";
@@ -31,6 +32,17 @@ export function tlsOptions({ certificate, key, clientAuthorities }: TlsFiles): T
   };
 }
 
+/** Calls the listener with OpenSSL's code whenever a client's certificate is missing or invalid. */
+export function onRefusedCertificate(server: Server, listener: (reason: string) => void): void {
+  server.on("tlsClientError", (error, socket) => {
+    // Node declares an Error, but stores the code of a failed verification, or null.
+    const invalid: unknown = socket.authorizationError;
+    const code = systemErrorCode(error);
+    if (typeof invalid === "string") listener(invalid);
+    else if (code === "ERR_SSL_PEER_DID_NOT_RETURN_A_CERTIFICATE") listener(code);
+  });
+}
+
 export class NodeTls implements Encryption {
   readonly #server: Server;
   /** Connections whose handshake is in progress, keyed by {@link endsOf}. */
@@ -52,6 +64,10 @@ export class NodeTls implements Encryption {
   /** Applies to future handshakes. It cannot change whether client certificates are required. */
   replace(files: TlsFiles): void {
     this.#server.setSecureContext(tlsOptions(files));
+  }
+
+  onRefusedCertificate(listener: (reason: string) => void): void {
+    onRefusedCertificate(this.#server, listener);
   }
 
   accept(plain: Connection, first: Uint8Array): Connection {

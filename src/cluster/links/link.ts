@@ -27,6 +27,7 @@ export interface LinkEvents {
 }
 
 const noBytes = Buffer.alloc(0);
+const closedByPeerText = "the peer closed the connection";
 const tickEveryMs = 500;
 const noticeMaxMs = 2;
 /** A relay stops reading from one side while this much waits for the other. */
@@ -186,7 +187,7 @@ export class Link implements ConnectionEvents {
   }
 
   closed(): void {
-    this.close("the peer closed the connection", true);
+    this.close(closedByPeerText, true);
   }
 
   #copyTo(onward: Connection, chunk: Uint8Array): void {
@@ -277,7 +278,10 @@ export async function dial(
     throw new PeerRefusal("HELLO", "the address is not the client port of a Truba node");
   } catch (error) {
     link.close("refused");
-    throw error;
+    if (network.isEncrypted !== true || errorText(error) !== closedByPeerText) throw error;
+    // In TLS 1.3, a server refuses a client's certificate only after the client's handshake.
+    const text = `${closedByPeerText}; check that this node's tls-cert is valid for clients too, and comes from an authority in that node's tls-client-ca`;
+    throw new Error(text, { cause: error });
   }
 }
 

@@ -11,11 +11,12 @@ import { delayInTicks } from "../../base/time/clock.ts";
 import { TrubaError, systemErrorCode } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import type { Address } from "../../base/network/network.ts";
-import { type TlsFiles, tlsOptions } from "../../base/network/node-tls.ts";
+import { type TlsFiles, onRefusedCertificate, tlsOptions } from "../../base/network/node-tls.ts";
 import { addressText } from "../../base/network/addresses.ts";
 import { stopping } from "../../node/readiness.ts";
 import type { Access, Grant } from "../access.ts";
 import { ActivityRecorder } from "../status/activity-recorder.ts";
+import { refusedCertificateLogger } from "../refused-certificates.ts";
 import type { ServerContext } from "../server-context.ts";
 import { Upgrades } from "../websocket/upgrades.ts";
 import { HttpAccessPolicy, isLocalHost } from "./admittance.ts";
@@ -216,6 +217,8 @@ export class HttpPort {
         ),
       );
     });
+    if (server instanceof TlsServer)
+      onRefusedCertificate(server, refusedCertificateLogger(this.#parts.context));
     // A failed accept (no file descriptors left) must not end the process.
     server.on("error", () => {});
     server.removeAllListeners("clientError");

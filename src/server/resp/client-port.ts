@@ -20,6 +20,7 @@ import type { CommandIndex } from "./command-index.ts";
 import { LargeRequests } from "./large-requests.ts";
 import { LineConnection } from "./line-connection.ts";
 import { RespConnection } from "./resp-connection.ts";
+import { refusedCertificateLogger } from "../refused-certificates.ts";
 import type { ServerContext } from "../server-context.ts";
 
 /** The state of an accepted connection. */
@@ -80,6 +81,7 @@ export class ClientPort {
     this.#context = context;
     this.#commands = commands;
     this.#encryption = encryption;
+    encryption?.onRefusedCertificate(refusedCertificateLogger(context));
     this.#large = new LargeRequests(
       context.node.memory.bufferBytes(Infinity, 1 / 64) / limits.valueMaxBytes,
     );

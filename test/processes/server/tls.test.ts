@@ -7,6 +7,7 @@ import { connect as connectTls } from "node:tls";
 import type { ConnectionOptions } from "node:tls";
 import { Redis as Redis6 } from "ioredis6";
 import { Certificates, noOpenssl } from "../../support/certificates.ts";
+import { eventually } from "../../support/checks.ts";
 import { keyOf } from "../../support/numbered.ts";
 import {
   noNamespaces,
@@ -111,6 +112,32 @@ suite("TLS", { skip: notBuilt === false ? noOpenssl : notBuilt }, () => {
     const shown = ["--cert", client.certificateFile, "--key", client.keyFile];
     assert.equal((await cli(server.port, ...shown, "PING")).stdout, "PONG\n");
     assert.notEqual((await cli(server.port, "PING")).code, 0);
+  });
+
+  test("both nodes name the cause if one refuses the other's certificate", async () => {
+    const { authority, strangeClient } = certificates;
+    const trust = ["--tls-client-ca", authority.certificateFile];
+    await using server = await ServerProcess.start({
+      flags: [...tlsFlags(), ...trust],
+      http: anyPort,
+    });
+    const own = ["--tls-cert", strangeClient.certificateFile, "--tls-key", strangeClient.keyFile];
+    const flags = [...own, ...trust, "--join", server.address];
+    await using joiner = new ServerProcess({ flags, systemPorts: true });
+    joiner.start().catch(() => {});
+    const refusals = () => server.stderr.match(/"reason":"\w+".*refused a TLS connection/g) ?? [];
+    await eventually(() => /valid for clients.*that node's tls-client-ca/.test(joiner.stderr));
+    await ping(server.port, {
+      ca: authority.certificate,
+      cert: strangeClient.certificate,
+      key: strangeClient.key,
+    });
+    await ping(Number(new URL(server.url).port), { ca: authority.certificate });
+    await eventually(() => refusals().length >= 2);
+    assert.deepEqual(
+      refusals().map((line) => line.split('"')[3]),
+      ["UNABLE_TO_VERIFY_LEAF_SIGNATURE", "ERR_SSL_PEER_DID_NOT_RETURN_A_CERTIFICATE"],
+    );
   });
 
   test("remote clients must use TLS, and plain text gets a clear error", async (t) => {
