@@ -37,7 +37,7 @@ export interface ReceivedSummary {
   /** Gaps to request. Later transactions are buffered, up to a limit. */
   readonly missing: readonly Gap[];
   /** Transactions rejected because their Id already has a different payload. */
-  readonly forged: readonly { readonly source: Source; readonly id: number }[];
+  readonly forged: readonly ForgedId[];
   /** The number of transactions rejected because they are above the cut of an eviction. */
   readonly evicted: number;
   /** The number of transactions rejected as invalid or too large. */
@@ -87,9 +87,17 @@ export interface MemberView {
   mayLack(document: string, source: Source): boolean;
 }
 
+/** An Id that has arrived with a second payload. */
+export interface ForgedId {
+  readonly source: Source;
+  readonly id: number;
+  /** Set if either payload is the filler of a skipped Id. */
+  readonly isFilled?: true;
+}
+
 /** Warnings about links that need an operator. */
 export interface LinkAlarms {
-  /** One for each configured peer that has been unreachable for a while. */
+  /** One for each configured peer or running member that has been unreachable for a while. */
   readonly lostPeers: readonly string[];
   /** One for each author whose transactions wait for a missing Id. */
   readonly heldBack: readonly string[];

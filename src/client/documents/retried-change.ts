@@ -57,7 +57,9 @@ export function changeAttempts(parts: ChangeParts): (options: CallOptions) => Pr
     if (lostAt === undefined) return send(options);
     let outcome = await find(options);
     if (outcome === undefined && (lostAt !== (channel.moves ?? 0) || channel.isMoving === true))
-      throw unknown("the node that received it does not respond");
+      throw unknown(
+        "the node that received it does not respond, and a retry on another node could apply it twice, even with its request id; check the document once that node is back",
+      );
     outcome ??= await send(options);
     if (outcome.hash !== undefined) return outcome as Accepted;
     const { view } = await channel.call("doc.status", { document: change.document }, options);

@@ -74,6 +74,8 @@ export class LinkInbox {
 export function describeViolation(summary: ReceivedSummary, document: string): string | undefined {
   const { forged, evicted, malformed } = summary;
   const [first] = forged;
+  if (first?.isFilled === true)
+    return `transaction ${first.id} of ${first.source} in ${document} has arrived after a node had skipped its Id, so that node does not apply it; send its patch again as a new change`;
   if (first !== undefined)
     return `the peer sent a different transaction with the existing Id ${first.id} of ${first.source} in ${document}; keeping the original. Either that node restarted without its log and is reusing Ids, or two nodes have the same name`;
   if (evicted > 0)

@@ -91,7 +91,10 @@ export class Links implements LinkHost<TrubaLink> {
     this.exchange.setLinks(
       () => this.status(),
       () => ({
-        lostPeers: this.#peers.flatMap(({ loss }) => loss ?? []),
+        lostPeers: [
+          ...this.#peers.flatMap(({ loss }) => loss ?? []),
+          ...(this.#members?.progress.losses ?? []),
+        ],
         heldBack: [...new Set(this.#peers.flatMap(({ heldBack }) => heldBack))],
       }),
     );

@@ -66,6 +66,20 @@ export class MemberProgress {
     return this.#of(member).link !== undefined;
   }
 
+  /** Describes each member that is up, but exchanges no documents with this node. */
+  get losses(): readonly string[] {
+    const { exchange } = this.#parts;
+    const lost = this.#members.filter((each) => this.#of(each).hasWarned && !this.#isRelayed(each));
+    const isWritten = (name: string): boolean =>
+      Object.values(exchange.head(name)?.vclock ?? {}).some((count) => count > 0);
+    // A cluster that uses no documents needs no HTTP ports.
+    if (lost.length === 0 || ![...exchange.names()].some(isWritten)) return [];
+    return lost.map(
+      ({ source }) =>
+        `documents are not exchanged with ${source}; check --http, the firewall and the cluster secret`,
+    );
+  }
+
   /** See `Links.isCaughtUp`. */
   get isCaughtUp(): boolean {
     return this.#members.every((member) => {
@@ -103,13 +117,13 @@ export class MemberProgress {
   }
 
   #unlinked(member: ClusterPeer, progress: Progress): void {
-    const { clock, logger, links, troubleOf } = this.#parts;
+    const { clock, logger, troubleOf } = this.#parts;
     const nowMs = clock.monotonicMs();
     progress.unlinkedSinceMs ??= nowMs;
     if (nowMs - progress.unlinkedSinceMs < limits.documentCatchUpStallMs) return;
     progress.isSettled = true;
     const { source, peer } = member;
-    const isRelayed = links().some((link) => link.isDirect(source));
+    const isRelayed = this.#isRelayed(member);
     if (progress.hasWarned || (isRelayed && peer === undefined)) return;
     progress.hasWarned = true;
     const effect = isRelayed
@@ -125,6 +139,10 @@ export class MemberProgress {
         { member: source, http: peer.text, trouble: troubleOf(member) },
         `a member is up, but this node has no link to its HTTP port: ${effect}; check --http, the firewall and the cluster secret`,
       );
+  }
+
+  #isRelayed({ source }: ClusterPeer): boolean {
+    return this.#parts.links().some((link) => link.isDirect(source));
   }
 
   #linksTo({ node }: ClusterPeer): readonly TrubaLink[] {

@@ -5,11 +5,11 @@
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import type { DocumentExchange } from "../exchange.ts";
+import { fillerPayload } from "../order/payload.ts";
 import { countIn } from "../vector-clock.ts";
 import type { Source, VectorClock } from "../vocabulary.ts";
 import { refusalText } from "./link-inbox.ts";
 import { type MessageLink, type MessageLinkEvents, closeCodes } from "./message-link.ts";
-import { fillerPayload } from "./skipped-ids.ts";
 import { transactionText } from "./wire.ts";
 
 export interface PlainPublisherParts {

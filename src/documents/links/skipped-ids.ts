@@ -10,11 +10,8 @@ import { limits } from "../../base/limits.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { Clock } from "../../base/time/clock.ts";
 import type { DocumentExchange, Gap, WireTransaction } from "../exchange.ts";
-import { decodePayload } from "../order/payload.ts";
+import { decodePayload, fillerPayload } from "../order/payload.ts";
 import type { Source } from "../vocabulary.ts";
-
-/** An empty patch. The space distinguishes it from one that a peer has written. */
-export const fillerPayload = "[ ]";
 
 export const plainSender = { source: null, kind: "plain" } as const;
 

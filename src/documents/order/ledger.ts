@@ -4,7 +4,7 @@
  */
 import { assert } from "../../base/assert.ts";
 import type { Patch } from "../../patch/patch.ts";
-import type { Gap, WireTransaction } from "../exchange.ts";
+import type { ForgedId, Gap, WireTransaction } from "../exchange.ts";
 import { isSource } from "../source-name.ts";
 import { type StoredTransaction, isWireId, wireId } from "../transaction.ts";
 import type { Source, Stamp } from "../vocabulary.ts";
@@ -18,7 +18,7 @@ import {
   type SourceCount,
   isRecord,
 } from "./order-metadata.ts";
-import { decodePayload } from "./payload.ts";
+import { decodePayload, fillerPayload } from "./payload.ts";
 import { malformedVerdict } from "./rejection.ts";
 import type { ReplicaBase } from "./replica-base.ts";
 import { SourceLog } from "./source-log.ts";
@@ -36,7 +36,7 @@ export class Batch {
   /** The logs that received a transaction from a plain peer. */
   readonly plain = new Set<SourceLog>();
   duplicates = 0;
-  readonly forged: { readonly source: Source; readonly id: number }[] = [];
+  readonly forged: ForgedId[] = [];
   evicted = 0;
   malformed = 0;
   /** Set if transactions must be removed or restored, which requires rebuilding the replica. */
@@ -123,8 +123,10 @@ export class Ledger {
     }
     const { count } = log;
     const known = id <= count ? log.entry(id)?.payload : log.held.get(id)?.payload;
-    if (known !== undefined && known !== payload) batch.forged.push({ source, id });
-    else if (id <= count || known !== undefined) batch.duplicates++;
+    if (known !== undefined && known !== payload) {
+      const isFilled = known === fillerPayload || payload === fillerPayload;
+      batch.forged.push(isFilled ? { source, id, isFilled } : { source, id });
+    } else if (id <= count || known !== undefined) batch.duplicates++;
     else if (log === this.#self && this.issuedSinceOpen) batch.forged.push({ source, id });
     else if (id > count + 1) log.hold(id, { payload, plain });
     else this.#takeNext(batch, log, payload, plain, arrivedMs);

@@ -12,6 +12,9 @@ import {
   metadataName,
 } from "./order-metadata.ts";
 
+/** The empty patch of a skipped Id. The space distinguishes it from one that a peer has written. */
+export const fillerPayload = "[ ]";
+
 export interface DecodedPayload {
   /** Empty for a record or a malformed payload. */
   readonly patch: Patch;

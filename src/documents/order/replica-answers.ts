@@ -1,6 +1,6 @@
 /** Arguments and results of a replica's methods. */
 import type { Json } from "../../base/json.ts";
-import type { Gap } from "../exchange.ts";
+import type { ForgedId, Gap } from "../exchange.ts";
 import type { StoredTransaction } from "../transaction.ts";
 import type { Rejection, Source, Stamp } from "../vocabulary.ts";
 import { type FoldChange, noChange } from "./change-recorder.ts";
@@ -33,7 +33,7 @@ export interface Received {
   readonly missing: readonly Gap[];
   readonly duplicates: number;
   /** Rejected: a different payload under a known Id, or an own Id that this node did not issue. */
-  readonly forged: readonly { readonly source: Source; readonly id: number }[];
+  readonly forged: readonly ForgedId[];
   /** The number rejected for being above an eviction's cut, or from a source being evicted. */
   readonly evicted: number;
   /** The number skipped as invalid, for example without a source or with a non-integer Id. */

@@ -72,7 +72,7 @@ function linkMetrics(documents: Documents): readonly Metric[] {
     ),
     metric(
       "truba_document_peers_lost",
-      "Configured document peers that have been unreachable for 10 s or more.",
+      "Configured document peers and running members that have had no document link for 10 s or more.",
       () => documents.linkAlarms().lostPeers.length,
     ),
     each("backlog", "Transactions that links have not sent yet.", ({ backlog }) => backlog),

@@ -129,7 +129,7 @@ suite("request ids of document changes in the library", () => {
       },
     });
     const patched = db.document("default").patch([{ op: "add", path: "/a", value: 1 }]);
-    await assert.rejects(patched, { code: "UNKNOWNOUTCOME" });
+    await assert.rejects(patched, { code: "UNKNOWNOUTCOME", message: /could apply it twice/ });
     assert.equal(patches.length, 1);
   });
 

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { TrubaError } from "../../../src/base/errors.ts";
 import { limits } from "../../../src/base/limits.ts";
+import { documentWarning } from "../../../src/server/status/document-warning.ts";
 import { MemberWorld } from "./member-world.ts";
 
 const stallMs = limits.documentCatchUpStallMs;
@@ -102,6 +103,19 @@ suite("catching up a member's documents (D15)", () => {
       b.warnings.join(),
       /a member is up, but .* no link to its HTTP port.*check --http/,
     );
+  });
+
+  test("status names a member that is up but gets no documents, until it has a link", async () => {
+    await using world = new MemberWorld();
+    const a = await world.join("a");
+    world.network.cut("a", "b");
+    await world.join("b");
+    await world.pass(2 * stallMs);
+    assert.equal(documentWarning(a.documents), undefined, "no document exists yet");
+    await a.write("notes", "one");
+    assert.match(documentWarning(a.documents) ?? "", /documents are not exchanged with b;.*--http/);
+    world.network.heal("a", "b");
+    await world.until(() => documentWarning(a.documents) === undefined, 60_000);
   });
 
   test("catching up times out with a warning if a document does not arrive", async () => {

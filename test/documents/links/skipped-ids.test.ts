@@ -87,6 +87,20 @@ suite("a plain peer that skips an Id (D12)", () => {
       assert.match(a.warnings.join(), reason);
     });
 
+  test("a transaction that arrives after its Id was filled is reported with its remedy", async () => {
+    await using world = new MemberWorld();
+    const ids = [1, 3];
+    plainPeer(world, "p", ids);
+    const a = await world.join("a", { peers: ["p"] });
+    await world.pass(20_000);
+    ids.push(2);
+    await a.stop();
+    await a.start();
+    await world.pass(5_000);
+    assert.deepEqual(await a.keys("default"), keysOf([1, 3]));
+    assert.match(a.warnings.join(), /transaction 2 of ann .* skipped.* as a new change/);
+  });
+
   test("transactions that overflow the buffer are fetched again instead of being filled", async () => {
     await using world = new MemberWorld();
     const ids = oneTo(limits.documentGapMaxCount + 10).slice(1);
