@@ -39,11 +39,11 @@ const clientOf = ({ address }: TestNode) => connect(address, { discover: false }
  */
 function comparable(text: string, stored: string): string {
   const withoutEpochs = text.replaceAll(/ epoch \d+ kind/g, " kind");
-  if (!stored.includes("the holder's connection ended")) return withoutEpochs;
-  return withoutEpochs.replaceAll(
-    / atMs \d+ reason the (holder's connection|lease) ended/g,
-    " lost",
-  );
+  if (!/the holder's connection ended|its worker crashed/.test(stored)) return withoutEpochs;
+  return withoutEpochs
+    .replaceAll(/ atMs \d+ reason the (holder's connection|lease) ended/g, " lost")
+    .replaceAll(/ atMs \d+ reason its worker crashed or lost its connection/g, " lost")
+    .replaceAll(/ lost\]\] endedAtMs \d+/g, " lost]]");
 }
 
 /** The RESP port appends this remedy to the stored error, so its wording is not stored data. */
@@ -96,6 +96,29 @@ async function continueWrites(db: Truba): Promise<void> {
   assert.deepEqual((await db.document("notes").get()).value, { first: 3, second: 3, third: 1 });
 }
 
+/** Continues the tasks of scripts/release/sample/level-4.ts. */
+async function continueLevel4(db: Truba, part: string): Promise<void> {
+  const urgent = must(await db.queue(`${part}-batches`).pop());
+  assert.deepEqual([urgent.text(), urgent.name], ["urgent", "urgent"]);
+  await urgent.ack();
+
+  const reported: unknown[] = [];
+  const deaths = db.queue(`${part}-deaths`);
+  const worker = deaths.work({ onDead: ({ key }) => void reported.push(key) }, () => {});
+  await eventually(() => reported.length > 0);
+  await worker.stop();
+  assert.deepEqual(reported, ["unreported"]);
+
+  for (const dedup of ["timed", "until-end"])
+    assert.equal((await db.queue(`${part}-dedup`).push("again", { dedup })).duplicate, true, dedup);
+
+  const timed = db.queue(`${part}-timed`);
+  await assert.rejects(timed.schedules.run("skip"), { code: "EXISTS" });
+  assert.deepEqual(await drain(db, timed.name), ["skip", "coalesce"]);
+  await timed.schedules.run("skip");
+  assert.equal((await timed.pop())?.name, "skip");
+}
+
 async function continueInbox(db: Truba, { database }: Opened): Promise<void> {
   await db.queue("inbox-missing").create();
   await must(database).until("SELECT count(*) FROM stored.inbox", "0");
@@ -140,6 +163,7 @@ async function continueRuns(db: Truba, { runs: stored, hasInbox }: Sample): Prom
 async function continueWork(sample: Sample, opened: Opened): Promise<void> {
   await using db = await clientOf(opened.node);
   await continueWrites(db);
+  for (const part of sample.level >= 4 ? ["first", "second"] : []) await continueLevel4(db, part);
   if (sample.hasInbox) await continueInbox(db, opened);
   await continueRuns(db, sample);
 }

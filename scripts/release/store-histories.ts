@@ -4,10 +4,12 @@
  *
  *     node --import tsx scripts/release/store-histories.ts test/stored/histories-VERSION.json [RUN…]
  */
+import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { delay } from "../../src/base/time/clock.ts";
 import { FatalError } from "../../src/index.ts";
 import { bookingCode, correctedIds } from "../../test/client/workflows/stored-corrections.ts";
+import { laterIds } from "../../test/client/workflows/stored-maps-and-questions.ts";
 import {
   type StoredRun,
   questions,
@@ -62,6 +64,20 @@ await runs.cancel("failed-child");
 await runs.retry("gone-back", { from: "pay#2" });
 await world.clock.advance("1m");
 ids.push(...correctedIds);
+
+for (const id of laterIds) await runs.start({ sku: "pear" }, { id });
+const asking = db.workflows("sample");
+await asking.ask("asked", "add", { price: 3 });
+await assert.rejects(asking.ask("asked", "refuse"), /refused/);
+await world.clock.advance("10m");
+await runs.retry("retried-map");
+await runs.retry("kept-calls", { only: ["quote"] });
+await runs.retry("repeated-item", { only: ["pay/bob/transfer"] });
+await runs.retry("rewound-map", { from: "rate" });
+for (const id of ["repeated-item", "rewound-map"]) await runs.signal(id, "approved", "ann");
+await world.clock.advance("1m");
+for (const id of laterIds) assert.equal((await runs.get(id)).state, "done", id);
+ids.push(...laterIds);
 
 // The signal arrives while there is no worker, so the code receives it late.
 await worker.stop();

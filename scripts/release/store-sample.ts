@@ -36,6 +36,7 @@ import type { Library } from "../../test/support/stored/stored-runs.ts";
 import { inboxDrained, kindOf, shapes } from "../../test/support/stored/stored-samples.ts";
 import { writeInbox } from "./sample/inbox.ts";
 import { writeLevel3 } from "./sample/level-3.ts";
+import { offloadRuns, writeLevel4 } from "./sample/level-4.ts";
 import { readRuns, writeRuns } from "./sample/runs.ts";
 import { Writer, kinds, readBack } from "./sample/writer.ts";
 
@@ -115,6 +116,9 @@ const writePart = async (part: string): Promise<void> => {
   await writer.everything(part);
   if (level >= 3) await writeLevel3(writer, part);
   await writeRuns(release, part);
+  if (level < 4) return;
+  await writeLevel4(writer, part);
+  await offloadRuns(release, keys);
 };
 // The first half is read from a checkpoint, and the second from the log.
 await writePart("first");

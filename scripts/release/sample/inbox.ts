@@ -16,14 +16,19 @@ export async function writeInbox(
   await jobs.create();
   const tx = new Client(database.checkedUrl);
   await tx.connect();
+  const commit = async (queue: string, payload: string): Promise<void> => {
+    await tx.query("BEGIN");
+    await db.queue(queue).push(payload, { tx });
+    await tx.query("COMMIT");
+  };
   try {
-    await db.queue("inbox-missing").push("refused", { tx });
+    await commit("inbox-missing", "refused");
     await database.until(rowsWith("error"), "1");
     // The row stays claimed, as if the node had died between appending its entry and deleting it.
     await tx.query(`CREATE FUNCTION public.skip() RETURNS trigger LANGUAGE plpgsql
       AS 'BEGIN RETURN NULL; END';
       CREATE TRIGGER stays BEFORE DELETE ON stored.inbox FOR EACH ROW EXECUTE FUNCTION public.skip()`);
-    await jobs.push("claimed", { tx });
+    await commit(jobs.name, "claimed");
     await database.until(`${rowsWith("position")} WHERE target = 'inbox-jobs'`, "1");
     await tx.query("BEGIN");
     await jobs.push("waiting 1", { tx });

@@ -3,7 +3,7 @@ import { limits } from "../../../src/base/limits.ts";
 import { type Writer, textAt, years } from "./writer.ts";
 
 /** A text that is large enough to stay on disk. */
-const large = (name: string): string => `${name} `.padEnd(600, "0123456789");
+export const large = (name: string): string => `${name} `.padEnd(600, "0123456789");
 
 export async function writeLevel3(writer: Writer, part: string): Promise<void> {
   await keyedTasks(writer, `${part}-keys`);

@@ -310,6 +310,18 @@ export const queueScenes: Readonly<Record<string, Scene>> = {
     log.call("queue.alter", { queue, maxSize: 3, maxPayloadBytes: small.length });
     log.call("queue.pushbatch", { queue, payloads: [large, small, small] });
   },
+  "a batch of pushes with options"(log) {
+    log.needLevel(4);
+    log.call("queue.alter", { queue, implementation: "priority" });
+    const profile = { name: "mail", maxDeliveries: 3, backoffMs: 500, backoffMaxMs: 900 };
+    for (const options of [
+      { priority: -2, delayMs: 500, group: "g", ...profile },
+      { atMs: log.nowMs + 500, expiryMs: hourMs, ...keptProfile },
+    ])
+      log.call("queue.pushbatch", { queue, payloads: [small, large], ...options });
+    log.pass(1_000);
+    log.call("queue.ack", pop(log, { count: 9 }));
+  },
   "a result for each task"(log) {
     log.needLevel(4);
     log.call("queue.pushmany", { queue, payloads: [small, small] });

@@ -13,7 +13,7 @@ import {
 } from "../../../test/support/processes/client.ts";
 import type { Said } from "../../../test/support/stored/stored-samples.ts";
 
-const traceparent = `00-${"1".repeat(32)}-${"2".repeat(16)}-01`;
+export const traceparent = `00-${"1".repeat(32)}-${"2".repeat(16)}-01`;
 /** Sessions share a partition, so that one request takes them all in a fixed order. */
 const oneTag = ["TAG", "first"];
 export const years = "315360000";
@@ -47,8 +47,12 @@ export class Writer {
     return Array.isArray(reply) ? fieldsOf(reply) : new Map();
   }
 
-  async pop(queue: string, ...options: string[]): Promise<{ task: string; lease: string }> {
-    return taskOf(await this.#client.call("QUEUE.POP", queue, ...options));
+  pop(queue: string, ...options: string[]): Promise<{ task: string; lease: string }> {
+    return this.firstTask("QUEUE.POP", queue, ...options);
+  }
+
+  async firstTask(...words: readonly string[]): Promise<{ task: string; lease: string }> {
+    return taskOf(await this.#client.call(...words));
   }
 
   /**
@@ -133,7 +137,7 @@ export class Writer {
       queue: jobs,
       leaseMs: 43_200_000,
     });
-    await this.call("QUEUE.POP", jobs);
+    await this.call("QUEUE.POP", jobs, "LEASE", "12h");
     const stored = await this.call("SESSION.NEW", "payment", ...oneTag, "DATA", `${part} stored`);
     await this.call("SESSION.STORE", textAt(stored, "session"), textAt(stored, "epoch"));
     await this.call("SESSION.NEW", "payment", ...oneTag, "DATA", `${part} of a connection`);

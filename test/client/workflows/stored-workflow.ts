@@ -7,6 +7,7 @@ import { FatalError, queue, workflow, type WorkflowFunction } from "../../../src
 import { LocalChannel } from "../../../src/node/local-channel.ts";
 import { RequestsWorld } from "../../node/requests/requests-world.ts";
 import { correctedCode, correctedIds } from "./stored-corrections.ts";
+import { laterCode, laterIds } from "./stored-maps-and-questions.ts";
 
 export const sample = workflow("sample", {
   signals: {
@@ -92,6 +93,8 @@ export function sampleCode(ran: string[]): WorkflowFunction {
   return async (ctx, input) => {
     const corrected = correctedIds.find((id) => id === ctx.id);
     if (corrected !== undefined) return correctedCode(ran)[corrected](ctx, input);
+    const later = laterIds.find((id) => id === ctx.id);
+    if (later !== undefined) return laterCode(ran)[later](ctx, input);
     if (ctx.id === "rare") return rare(ctx, input);
     if (ctx.id === "rewound") return queued(ctx, input);
     if (ctx.id === "scoped") return scoped(ctx, input);

@@ -3,6 +3,7 @@
  * release leaves the runs there (scripts/release/sample/runs.ts), and today's library continues
  * them. The calls of a stored workflow must stay as they are; add a workflow for a new situation.
  */
+import assert from "node:assert/strict";
 import { must } from "../../../src/base/assert.ts";
 import type * as current from "../../../src/index.ts";
 import type {
@@ -81,6 +82,53 @@ export const aheadOf = (id: string): string => `{${id}}ahead`;
 async function undoable(ctx: WorkflowContext, { work, held }: Tools): Promise<void> {
   await ctx.step("book", work("book"), { undo: (_result, step) => held("unbook")(step) });
   await ctx.step("pay", work("pay"), { undo: work("refund") });
+}
+
+type Work = (step: StepContext) => string | Promise<string>;
+
+/** A map that pays one person at a time. The release stays in the second undo. */
+function payAll(run: WorkflowContext, { work, held }: Tools, payBob: Work): Promise<string[]> {
+  return run.map("pay", ["ann", "bob", "cy"], { concurrency: 1, key: String }, (ctx, name) =>
+    ctx.step("transfer", name === "bob" ? payBob : work(name), {
+      backoff: { first: runDelayMs, max: runDelayMs },
+      undo: (_result, step) => (name === "bob" ? held : work)(`refund ${name}`)(step),
+    }),
+  );
+}
+
+const afterSignal = (ctx: WorkflowContext) => (value: unknown) => wait(ctx).then(() => value);
+
+async function quoteAndBook(ctx: WorkflowContext, { work }: Tools): Promise<unknown> {
+  const results = [await ctx.step("quote", work("quote")), await ctx.step("book", work("book"))];
+  return afterSignal(ctx)(results);
+}
+
+const repeatQuote: Action = (runs, id) => runs.retry(id, { only: ["quote"] });
+
+/** Returns the answer. */
+async function answerOnce(ctx: WorkflowContext, reply: Work): Promise<string> {
+  let text = "";
+  await ctx.answer("price", async (count) => {
+    text = `${String(count)}: ${await ctx.step("reply", reply)}`;
+    return text;
+  });
+  return text;
+}
+
+const ask = (runs: Workflows, id: string, abort?: AbortSignal) =>
+  runs.ask(id, "price", 7, { requestId: `asked-${runs.name}`, timeout: "30d", signal: abort });
+
+/** Asks, and stops waiting for the answer once the run has the question. */
+async function leaveQuestion(runs: Workflows, id: string): Promise<void> {
+  const waiting = new AbortController();
+  const asked = ask(runs, id, waiting.signal);
+  await eventually(async () => (await runs.get(id)).state === "running");
+  waiting.abort();
+  await assert.rejects(asked);
+}
+
+async function expectAnswer(runs: Workflows, id: string): Promise<void> {
+  assert.equal(await ask(runs, id), "7: reply by today");
 }
 
 export const situations: Readonly<Record<string, Situation>> = {
@@ -292,6 +340,93 @@ export const situations: Readonly<Record<string, Situation>> = {
     resume: signal,
     left: ["quote", "after"],
     value: "quote by today",
+  },
+  "in-map": {
+    level: 4,
+    middle: (ctx, tools) => payAll(ctx, tools, tools.held("bob")),
+    worker: "killed",
+    state: "running",
+    left: ["bob", "cy", "after"],
+    value: ["ann by release", "bob by today", "cy by today"],
+  },
+  "map-awaiting-retry": {
+    level: 4,
+    middle: (ctx, tools) => payAll(ctx, tools, tools.failing("bob", "once")),
+    state: "waiting",
+    left: ["bob", "cy", "after"],
+    value: ["ann by release", "bob by today", "cy by today"],
+  },
+  "failed-map": {
+    level: 4,
+    middle: (ctx, tools) => payAll(ctx, tools, tools.failing("bob", "fatally")),
+    state: "failed",
+    resume: (runs, id) => runs.retry(id),
+    left: ["bob", "after"],
+    value: ["ann by release", "bob by today", "cy by release"],
+  },
+  "repeating-item": {
+    level: 4,
+    middle: (ctx, tools) => payAll(ctx, tools, tools.work("bob")).then(afterSignal(ctx)),
+    withoutWorker: (runs, id) => runs.retry(id, { only: ["pay/bob/transfer"] }),
+    state: "running",
+    resume: signal,
+    left: ["bob", "after"],
+    value: ["ann by release", "bob by today", "cy by release"],
+  },
+  "undoing-map": {
+    level: 4,
+    middle: (ctx, tools) => payAll(ctx, tools, tools.work("bob")).then(() => wait(ctx)),
+    withWorker: cancel,
+    worker: "killed",
+    state: "running",
+    left: ["refund bob", "refund ann"],
+    end: "cancelled",
+  },
+  "repeating-one": {
+    level: 4,
+    middle: quoteAndBook,
+    withoutWorker: repeatQuote,
+    state: "running",
+    resume: signal,
+    left: ["quote", "after"],
+    value: ["quote by today", "book by release"],
+  },
+  "with-kept-calls": {
+    level: 4,
+    middle: quoteAndBook,
+    withWorker: repeatQuote,
+    state: "waiting",
+    resume: signal,
+    left: ["after"],
+    value: ["quote by release", "book by release"],
+  },
+  answered: {
+    level: 4,
+    middle: (ctx, { work }) => answerOnce(ctx, work("reply")).then(afterSignal(ctx)),
+    withWorker: (runs, id) => ask(runs, id),
+    state: "waiting",
+    resume: signal,
+    left: ["after"],
+    value: "7: reply by release",
+  },
+  asked: {
+    level: 4,
+    middle: (ctx, { work }) => answerOnce(ctx, work("reply")),
+    withoutWorker: leaveQuestion,
+    state: "running",
+    resume: expectAnswer,
+    left: ["reply", "after"],
+    value: "7: reply by today",
+  },
+  answering: {
+    level: 4,
+    middle: (ctx, { held }) => answerOnce(ctx, held("reply")),
+    withWorker: leaveQuestion,
+    worker: "killed",
+    state: "running",
+    resume: expectAnswer,
+    left: ["reply", "after"],
+    value: "7: reply by today",
   },
 };
 
