@@ -1,34 +1,24 @@
 /** Sends this node's status twice a second, and immediately when another node is waiting for it. */
 import type { Clock } from "../../base/time/clock.ts";
-import type { ClusterNode } from "../cluster-parts.ts";
-import type { Directory } from "../directory.ts";
 import { sectionKinds } from "../links/frames.ts";
-import type { Health } from "../health/health.ts";
 import type { LeaderDuties } from "../leader-duties.ts";
 import type { Link } from "../links/link.ts";
 import type { MemberDisks } from "../member-disks.ts";
 import type { Status } from "../links/messages.ts";
 import type { OwnMembership } from "../own-membership.ts";
-import type { OwnReports } from "../own-reports.ts";
 import { diskBytesOf } from "../partition-totals.ts";
 import type { Peers } from "../links/peers.ts";
 import { type ReplicaReport, caughtUpOf, packReport } from "../links/replica-report.ts";
+import type { PlaceParts } from "./places.ts";
 import type { RosterView } from "./roster-view.ts";
-import type { LocalReplicas } from "../local-replicas.ts";
-import { type Statuses, lagOf } from "../statuses.ts";
+import { lagOf } from "../statuses.ts";
 
 const ticksPerStatus = 5;
 
 /** The JSON text of each field of a status. */
 type Fields = ReadonlyMap<string, string>;
 
-interface ReporterParts {
-  readonly node: ClusterNode;
-  readonly local: LocalReplicas;
-  readonly statuses: Statuses;
-  readonly directory: Directory;
-  readonly reports: OwnReports;
-  readonly health: Health;
+interface ReporterParts extends PlaceParts {
   readonly view: RosterView;
   readonly own: OwnMembership;
   readonly duties: LeaderDuties;

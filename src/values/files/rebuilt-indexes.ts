@@ -132,15 +132,12 @@ export class RebuiltIndexes {
     }
   }
 
-  async #store(file: ValueFile, index: FileIndex): Promise<void> {
+  #store(file: ValueFile, index: FileIndex): Promise<void> {
     const { files, directory } = this.#parts;
     const path = pathOf(directory, file.indexName);
-    file.pin();
-    try {
+    return file.whilePinned(async () => {
       await prepareFile(files, path, index.bytes);
       await commitFile(files, path);
-    } finally {
-      file.unpin();
-    }
+    });
   }
 }
