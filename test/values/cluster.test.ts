@@ -250,6 +250,21 @@ suite("P7: a damaged value in a cluster", () => {
       assert.deepEqual(await get(c, 5), valueOf(5, valueBytes));
     }));
 
+  test("a lost file with a value that has no copy is reported, and rewritten once that is deleted", () =>
+    withLimits({ valueUnreadableMaxMs: 3_000 }, async () => {
+      const { world, cluster, a, b, c, get } = await filled();
+      for (const host of [a, b]) flip(host, 5);
+      assert.equal(pathOf(c, 4), pathOf(c, 5));
+      c.files.loseFile(pathOf(c, 5));
+      assert.deepEqual(await get(c, 4), valueOf(4, valueBytes));
+      await world.pass(10_000);
+      await assert.rejects(get(c, 5), { code: "DATADAMAGED" });
+      assert.ok(statusOf(c).damaged > 0 && statusOf(c).repaired === 0);
+      await cluster.result(must(a.node).requests.call("record.delete", { key: "k5" }, context));
+      assert.ok(await world.within(120_000, () => statusOf(c).damaged === 0));
+      assert.match(pathOf(c, 4), /\.pack$/);
+    }));
+
   test("does not hold up a transfer if no copy is intact", async () => {
     const { cluster, a, b, c, get } = await filled();
     for (const host of [a, b, c]) flip(host, 5);
