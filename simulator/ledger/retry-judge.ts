@@ -165,15 +165,6 @@ function asksFor(evidence: Evidence, retry: Retry, order: Order): boolean {
   const isReordered = evidence.retries.some((each) => each.at < retry.at && each.only);
   if (calls.some(isNamed) || isReordered || !retry.hasExactTimes) return true;
   const startedAtMs = stepOf(before, calls.at(-1) ?? order.call)?.startedAtMs ?? Infinity;
-  // A call of a shared name that began while the target ran cannot be told from its namesakes.
-  const followsSharedName = retry.listed.some((call) => {
-    const atMs = stepOf(before, call)?.startedAtMs ?? Infinity;
-    const isMeanwhile = named.some(
-      (step) => step.startedAtMs < atMs && atMs < (step.endedAtMs ?? Infinity),
-    );
-    return call.id === id && call.name.includes("#") && isMeanwhile && atMs <= startedAtMs;
-  });
-  if (followsSharedName) return true;
   // Going back also does the undone work again, and so whatever has followed it.
   const undone = retry.listed.flatMap((call) => {
     const name = call.type === "step" ? call.name : call.name.replace(/#|$/, ` (${call.type})$&`);

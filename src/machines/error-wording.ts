@@ -198,6 +198,18 @@ const refusals = {
     text: (workflow: string, id: string, from: string, step: string) =>
       `${runText({ workflow, id })} cannot go back to ${JSON.stringify(from)}: the undo of ${JSON.stringify(step)} has failed, so that call would take effect twice; complete the undo first, by a plain retry or a cancel`,
   },
+  rewindDoubtful: {
+    code: "RUNSTATE",
+    text: (
+      workflow: string,
+      id: string,
+      from: string,
+      call: string,
+      name: string,
+      isMap: boolean,
+    ) =>
+      `${runText({ workflow, id })} cannot go back to ${JSON.stringify(from)}: that would also repeat the parallel call ${JSON.stringify(call)}, because only their order tells the ${isMap ? "items of the map" : "calls named"} ${JSON.stringify(name)} apart; use a plain retry for failed calls, or cancel the run, and ${isMap ? "give such a map the option key" : "name such calls by their items"}`,
+  },
   rewindSignals: {
     code: "TOOMANY",
     text: (workflow: string, id: string, count: number, bytes: number) =>

@@ -77,7 +77,19 @@ export function checkedPlan(
     const target = namedCall(graph, name, { label: retry.from });
     if ("kind" in target) return target;
     const plan = planFrom(graph, states, target);
-    if ("mode" in plan) return plan;
+    if ("mode" in plan) {
+      if (plan.doubt === undefined) return plan;
+      const { call, namesake } = plan.doubt;
+      return storedRefusal(
+        "rewindDoubtful",
+        name.workflow,
+        name.id,
+        retry.from,
+        shortLabel(states, call),
+        namesake.name.slice(0, limits.callNameMaxBytes),
+        namesake.type === "scope",
+      );
+    }
     if (plan.obstacle === "answered") return refusalOfOnly(name, states, plan);
     return storedRefusal(
       plan.obstacle === "undoFailed" ? "rewindUndoFailed" : "rewindUndone",
@@ -272,7 +284,7 @@ function refusalOfOnly(
 /** Whether going back to this call would repeat only what has failed or was undone. */
 function isHarmlessTarget(states: RunCallStates, target: GraphCall): boolean {
   const plan = planFrom(states.graph, states, target);
-  if ("obstacle" in plan) return false;
+  if ("obstacle" in plan || plan.doubt !== undefined) return false;
   const finished = plan.repeated.filter((call) => states.stateOf(call) === "done");
   const firstChange = lowest(finished.map(({ lastRank }) => lastRank));
   // Another result of the undone work gives later calls new keys.

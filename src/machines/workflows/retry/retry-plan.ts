@@ -25,6 +25,11 @@ export interface RetryPlan {
   readonly named: readonly GraphCall[];
   readonly repeated: readonly GraphCall[];
   readonly kept: readonly GraphCall[];
+  /**
+   * With `from`: a parallel `call` that may have acted, and is repeated only because its place after
+   * `namesake` tells it from other calls. Such a request is refused.
+   */
+  readonly doubt?: { readonly call: GraphCall; readonly namesake: GraphCall };
 }
 
 /** Why there is no plan, and the call that shows it. */
@@ -110,24 +115,32 @@ export function planFrom(
       (hasEffect(call) ? graph.sharesName(call) : graph.maps.isIndexed.get(call.key)),
   );
   const limit = lowest([endRankOf(target), ...doubtful.map(({ causeRank }) => causeRank)]);
-  const wasMadeBefore = (call: GraphCall): boolean =>
-    call.causeRank === Infinity
-      ? must(call.places[0]) < must(target.places.at(-1)) && !graph.sharesName(call)
-      : isExact && call.causeRank < limit;
+  const isParallel = (call: GraphCall): boolean =>
+    !own.has(call) &&
+    (call.causeRank === Infinity
+      ? must(call.places[0]) < must(target.places.at(-1))
+      : isExact && call.causeRank < endRankOf(target));
+  const isInDoubt = (call: GraphCall): boolean =>
+    call.causeRank === Infinity ? graph.sharesName(call) : call.causeRank >= limit;
   const undoneAt = firstRankByScope(undone);
   const followsUndone = (call: GraphCall): boolean =>
     ["", ...graph.scopesOf(call).map(({ key }) => key)].some(
       (scope) => undoneAt.has(scope) && must(undoneAt.get(scope)) <= call.causeRank,
     );
+  const stands = (call: GraphCall): boolean =>
+    isParallel(call) &&
+    !(states.isStopped(call) || isUndoneSince(graph, call, cut) || followsUndone(call));
   const isKept = (call: GraphCall): boolean =>
     (hasEffect(call) || (call.type === "item" && call.lastRank < limit)) &&
-    !own.has(call) &&
-    wasMadeBefore(call) &&
+    stands(call) &&
+    !isInDoubt(call) &&
     hasKeepableEvents(graph, call) &&
     // A failed child has finished work, which a new run would do again.
-    (states.stateOf(call) !== "failed" || call.type === "child") &&
-    !(states.isStopped(call) || isUndoneSince(graph, call, cut) || followsUndone(call));
+    (states.stateOf(call) !== "failed" || call.type === "child");
   const { repeated, kept } = split(affected, isKept);
+  const call = repeated.find((each) => mayHaveActed(each) && isInDoubt(each) && stands(each));
+  const namesake =
+    call && (graph.sharesName(call) ? call : doubtful.find(({ causeRank }) => causeRank === limit));
   const spared = failuresOfOtherItems(graph, target, new Set(affected));
   const plan = {
     mode: "from",
@@ -135,6 +148,7 @@ export function planFrom(
     named: [target],
     repeated,
     kept: [...kept, ...spared],
+    ...(call && { doubt: { call, namesake: must(namesake) } }),
   } as const;
   const answered = answerAgainst(graph, plan.repeated);
   return answered === undefined ? plan : { obstacle: "answered", call: answered };
@@ -170,6 +184,13 @@ export function isUnreceivedFailure(call: GraphCall, states: CallStates): boolea
 
 export function hasEffect({ type }: GraphCall): boolean {
   return type === "step" || type === "atomic" || type === "child" || type === "task";
+}
+
+/** A failed child may have finished steps, whatever its error is. */
+function mayHaveActed(call: GraphCall): boolean {
+  const { type, latest } = call;
+  if (latest?.event !== "error" || type === "child") return hasEffect(call);
+  return (type === "step" || type === "task") && latest.error.name !== "FatalError";
 }
 
 /**

@@ -9,6 +9,7 @@ import {
   type WorkflowFunction,
 } from "../../../../src/index.ts";
 import { pluck } from "../../../support/checks.ts";
+import { bankWorkshop } from "../bank.ts";
 import { failing, hanging, undoable, workshop } from "../workshop.ts";
 
 const timeline = ({ steps = [] }: SeenRun) =>
@@ -172,6 +173,51 @@ suite("going back to a step", () => {
       await w.runs.retry("r", { from: "ann" });
       assert.deepEqual([(await w.after("1s")).state, w.ran], ["waiting", ["bob", "ann", "ann"]]);
     });
+
+  for (const bob of ["paid", "unanswered", "declined"])
+    test(`going back to a scope never pays again for a parallel call of a shared name that is ${bob}`, async () => {
+      await using w = await bankWorkshop();
+      if (bob === "unanswered") w.bank.losing.add("bob");
+      await w.deploy(async (run) => {
+        const pay = (name: string, ms: number) =>
+          run.scope(name, async (ctx) => {
+            await ctx.step("check", () => w.pause(ms));
+            if (name === "bob" && bob === "declined")
+              await ctx.step("pay", () => Promise.reject(new FatalError("declined")));
+            else await ctx.step("pay", ({ key }) => w.bank.transfer(name, key), { attempts: 1 });
+            await ctx.sleep("1s");
+          });
+        await Promise.allSettled([pay("ann", 100), pay("bob", 200)]);
+        await run.waitFor("never");
+      });
+      await w.start();
+      await w.after("1m");
+      const retried = w.runs.retry("r", { from: "ann" });
+      if (bob === "declined") await retried;
+      else
+        await assert.rejects(retried, {
+          code: "RUNSTATE",
+          message: /would also repeat the parallel call "pay#2".* calls named "pay"/,
+        });
+      await w.after("1m");
+      assert.deepEqual(w.bank.paid, bob === "declined" ? ["ann", "ann"] : ["ann", "bob"]);
+    });
+
+  test("going back to a scope does not repeat a parallel map without keys", async () => {
+    await using w = await bankWorkshop();
+    await w.deploy(async (run) => {
+      const slow = run.scope("report", async (ctx) => {
+        await ctx.step("load", () => {});
+        await ctx.sleep("1h");
+      });
+      await run.sleep("1s");
+      await run.map("pay", ["ann"], { concurrency: 1 }, (ctx, name) => w.bank.pay(ctx, name));
+      await slow;
+    });
+    await w.start();
+    await w.after("1m");
+    await assert.rejects(w.runs.retry("r", { from: "report" }), /items of the map "pay"/);
+  });
 
   test("going back to a step that a timeout has aborted skips that timeout too", async () => {
     await using w = await workshop();
