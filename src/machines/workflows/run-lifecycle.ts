@@ -19,6 +19,7 @@ import type { ReplyAddress } from "../reply-address.ts";
 import { laneNumber } from "../sessions/lanes.ts";
 import { sessionIdText } from "../sessions/session-id.ts";
 import type { SessionLifecycle } from "../sessions/session-lifecycle.ts";
+import { hasWorkToUndo } from "./retry/call-states.ts";
 import { type NamingRetry, refusalOfPlainRetry } from "./retry/retry-check.ts";
 import { RunCancels, defaultGraces, isOverdue } from "./run-cancels.ts";
 import { RunEnds } from "./run-ends.ts";
@@ -273,10 +274,14 @@ export class RunLifecycle {
     const isOutdated =
       (isReplaceable || hasGoneBack) &&
       (known.isFinal ||
-        (isReplaceable && known.cancelRequested && needsRules3) ||
+        (isReplaceable && known.cancelRequested) ||
         known.inputChecksum !== start.inputChecksum);
-    // It undoes its steps first. Its end then makes the parent's worker start it once more.
-    if (isOutdated && needsRules3 && !isFinished(known)) {
+    // It undoes its steps first. Its end then makes the parent's worker start it once more. A worker
+    // of version 0.6.0 takes that end for a failure, so it gets one only if undos would be lost.
+    const mustStop = (): boolean =>
+      needsRules3 ||
+      (isReplaceable && (known.cancelRequested || hasWorkToUndo(this.#tables, known)));
+    if (isOutdated && !isFinished(known) && mustStop()) {
       if (known.cancelRequested && known.state === "failed")
         return outcomeOf(this.#wakes.revive(known, moment), false);
       return this.cancel(extended(known, { isReplaceable: true }), defaultGraces, moment);

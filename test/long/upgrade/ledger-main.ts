@@ -118,10 +118,6 @@ function isAsReleased(property: string, evidence: Evidence, oldRecords: string):
     retries
       .flatMap(({ listed }) => listed)
       .some(({ type, state, key }) => type === "task" && state !== "done" && key === "new");
-  // An old worker replaces a failed child without a cancel, and the dry run warns of that too.
-  const isWarnedLoss = retries
-    .flatMap(({ id, listed }) => listed.filter((call) => call.id !== id && call.losesUndo))
-    .some(({ id }) => must(violations.get(property)).includes(` of ${id}, after`));
   const oldStopped = /"(stop|cancel|undo)"|"type":"scope"[^}]*"(error|done)"/.test(oldRecords);
   const excuses: Record<string, boolean> = {
     // Going back cuts old records as before. The dry run is still judged, so it must list them.
@@ -129,8 +125,7 @@ function isAsReleased(property: string, evidence: Evidence, oldRecords: string):
     "a dry run is wrong about a key": isWarnedTask,
     "a key has two items": oldWentBack,
     "an item gets another's result": oldWentBack,
-    "an effect is neither undone nor reported":
-      oldStopped || rolledBack.size > 0 || (oldWentBack && isWarnedLoss),
+    "an effect is neither undone nor reported": oldStopped || rolledBack.size > 0,
     "an error loses its class or status": true,
   };
   return excuses[property] === true;

@@ -2,7 +2,7 @@
  * The recorded calls of a run, with what its pending signals and its children add to the history.
  */
 import type { RunSignal } from "../../../protocol/verbs/workflow-fields.ts";
-import { isFromUser, isOpenRun } from "../../../protocol/verbs/workflow-fields.ts";
+import { isFinished, isFromUser, isOpenRun } from "../../../protocol/verbs/workflow-fields.ts";
 import { CallGraph, type GraphCall } from "./call-graph.ts";
 import { hasEffect, type RetryPlan } from "./retry-plan.ts";
 import { childOf, eventsOf } from "../run-calls.ts";
@@ -90,6 +90,21 @@ export class RunCallStates {
     const events = call.places.map((place) => this.graph.events[place]);
     return mayHaveResult && events.some((event) => event?.event === "begun" && event.hasUndo);
   }
+}
+
+/** Whether a cancel of this unfinished run would undo something, in it or in its descendants. */
+export function hasWorkToUndo(tables: RunTables, run: RunRow): boolean {
+  const runs = new Map([[run.number, run]]);
+  for (const each of runs.values()) {
+    const states = RunCallStates.of(tables, each);
+    if (states === undefined) continue;
+    for (const call of [...states.graph.calls, ...states.graph.unreached.values()]) {
+      if (states.owesUndo(call)) return true;
+      const child = states.childOf(call);
+      if (child !== undefined && !isFinished(child)) runs.set(child.number, child);
+    }
+  }
+  return false;
 }
 
 /** The name of the pending signal that ends this child or task. */

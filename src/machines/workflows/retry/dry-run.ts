@@ -2,7 +2,6 @@
 import { limits } from "../../../base/limits.ts";
 import { present } from "../../../base/present.ts";
 import type { RequestOf, ResponseOf } from "../../../protocol/verbs/requests.ts";
-import { isFinished } from "../../../protocol/verbs/workflow-fields.ts";
 import { labelOfCall } from "../../../protocol/workflow-history.ts";
 import type { RetriedCall } from "../../../protocol/results/workflow-results.ts";
 import { reworded } from "../../error-wording.ts";
@@ -21,8 +20,6 @@ interface Visit {
   readonly states: RunCallStates;
   readonly plan: RetryPlan | undefined;
   readonly replaced: "repeat" | "repeatIfChanged" | undefined;
-  /** For a worker before version 0.7.0, the node replaces a failed child without cancelling it. */
-  readonly maySkipCancel?: boolean;
   /** The outermost map that has led to the run. */
   readonly map?: string | undefined;
 }
@@ -50,8 +47,6 @@ export function dryRun(
     : [];
   for (let visit; (visit = visits.shift());) {
     const of = nameOf(tables, visit.states.run);
-    const maySkipCancel =
-      visit.maySkipCancel ?? (visit.plan?.mode === "from" && !visit.states.needsRules3(visit.plan));
     for (const [call, fate] of fatesOf(visit)) {
       const state = visit.states.stateOf(call);
       const map = visit.map ?? mapAround(visit.states, call);
@@ -67,7 +62,7 @@ export function dryRun(
         });
       const child = fate.effect === "keepOrSetAside" ? undefined : visit.states.childOf(call);
       const inner = child && RunCallStates.of(tables, child);
-      if (inner !== undefined) visits.push({ ...visitOfChild(inner, fate, maySkipCancel), map });
+      if (inner !== undefined) visits.push({ ...visitOfChild(inner, fate), map });
     }
   }
   const isLate = run.deadlineAtMs !== 0 && run.deadlineAtMs <= nowMs && !run.cancelRequested;
@@ -80,18 +75,17 @@ function mapAround({ graph }: RunCallStates, call: GraphCall): string | undefine
   return map && labelOfCall(map);
 }
 
-function visitOfChild(states: RunCallStates, { effect, key }: Fate, maySkipCancel: boolean): Visit {
+function visitOfChild(states: RunCallStates, { effect, key }: Fate): Visit {
   const { run, graph } = states;
   const resumes = effect === "resume" && run.state === "failed" && !run.isFinal;
   return {
     states,
     plan: resumes ? planPlain(graph, states) : undefined,
     replaced: key === "new" ? "repeat" : key === "same" ? undefined : "repeatIfChanged",
-    maySkipCancel: maySkipCancel && !isFinished(run),
   };
 }
 
-function fatesOf({ states, plan, replaced, maySkipCancel }: Visit): Map<GraphCall, Fate> {
+function fatesOf({ states, plan, replaced }: Visit): Map<GraphCall, Fate> {
   const fates = new Map<GraphCall, Fate>();
   const key = replaced === "repeat" ? "new" : "newIfChanged";
   if (replaced !== undefined)
@@ -99,7 +93,7 @@ function fatesOf({ states, plan, replaced, maySkipCancel }: Visit): Map<GraphCal
       ...states.graph.calls.filter(hasEffect),
       ...states.graph.unreached.values(),
     ])
-      fates.set(call, { effect: replaced, key, ...(maySkipCancel && lossOf(states, call)) });
+      fates.set(call, { effect: replaced, key });
   if (plan === undefined) return fates;
   const finished = plan.repeated.filter((call) => states.stateOf(call) === "done");
   const firstChange = lowest(finished.map(({ lastRank }) => lastRank));

@@ -78,27 +78,44 @@ suite("a retry of calls between two attempts", () => {
   });
 });
 
-for (const isOld of [true, false])
-  test(`a dry run ${isOld ? "warns of" : "lists no"} lost undos in the child of ${isOld ? "an old" : "a new"} worker`, async () => {
+for (const hasUndo of [true, false])
+  test(`for an old worker, going back ${hasUndo ? "first cancels a failed child with" : "at once replaces a failed child without"} undos`, async () => {
     await using opened = await sampleWorld();
     const { world, db } = opened;
     const runs = db.workflows("w");
+    const ran: string[] = [];
     await world.call("workflow.define", { workflow: "w" });
-    db.workflows("c").work({ onError() {} }, async (ctx) => {
-      await ctx.step("hotel", () => {}, { undo() {} });
+    db.workflows("c").work({ onError() {} }, async (ctx, hotel) => {
+      const undo = () => ran.push(`undo ${String(hotel)}`);
+      await ctx.step("hotel", () => ran.push(String(hotel)), hasUndo ? { undo } : {});
       throw new Error("no flight");
     });
+    const child = { workflow: "c", id: "{r}c" };
+    const startAsOldWorker = async (hotel: string, seen: number) => {
+      await world.clock.advance(0);
+      const { sessions } = await world.call("session.take", { kinds: ["workflow w"] });
+      const { session, epoch } = must(sessions[0]);
+      await world.call("workflow.start", { ...child, input: `"${hotel}"`, parent: session });
+      const call = { type: "child", name: "trip", occurrence: 1 };
+      const begun = { ...call, event: "begun", child, atMs: 1, rules: 2 };
+      const records = [Buffer.from(JSON.stringify(begun))];
+      await world.clock.advance(0);
+      await world.call("workflow.turn", { session, epoch, seen, records, next: "waiting" });
+    };
     await runs.start(0, { id: "r" });
+    await startAsOldWorker("ritz", 1);
+    await runs.retry("r", { from: "trip" });
+    await startAsOldWorker("savoy", 2);
+    assert.deepEqual(ran, ["ritz", hasUndo ? "undo ritz" : "savoy"]);
+    if (!hasUndo) return;
+    // The old worker fails the run with the child's cancel, and a plain retry then replaces it.
+    await runs.signal("r", "wake");
     await world.clock.advance(0);
     const { sessions } = await world.call("session.take", { kinds: ["workflow w"] });
     const { session, epoch } = must(sessions[0]);
-    const child = { workflow: "c", id: "{r}c" };
-    await world.call("workflow.start", { ...child, parent: session });
-    const call = { type: "child", name: "trip", occurrence: 1, ...(!isOld && { cause: -1 }) };
-    const begun = { ...call, event: "begun", child, atMs: 1, rules: 2 };
-    const records = [Buffer.from(JSON.stringify(begun))];
-    await world.clock.advance(0);
-    await world.call("workflow.turn", { session, epoch, seen: 1, records, next: "waiting" });
-    const { calls } = await runs.retry("r", { from: "trip", dryRun: true });
-    assert.equal(must(calls.find(({ name }) => name === "hotel")).losesUndo === true, isOld);
+    const data = JSON.stringify({ name: "TrubaError", message: "cancelled" });
+    await world.call("workflow.turn", { session, epoch, seen: 3, next: "failed", data });
+    await runs.retry("r");
+    await startAsOldWorker("savoy", 4);
+    assert.deepEqual(ran, ["ritz", "undo ritz", "savoy"]);
   });
