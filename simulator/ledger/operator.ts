@@ -269,6 +269,8 @@ export class Operator {
 
 /** The request that a refusal spells out, for the run that it names last before that. */
 function adviceIn(refusal: string): { id: string; request: RetryRequest } | undefined {
+  const [, parent] = /^run "([^"]+)".* would start the child .* with force$/.exec(refusal) ?? [];
+  if (parent !== undefined) return { id: parent, request: { force: true } };
   const [, id, option, value] =
     /.*run "([^"]+)".*; .*\b(only|from) (\[".*?"\]|"[^"]+")/.exec(refusal) ?? [];
   return id === undefined

@@ -156,6 +156,11 @@ const refusals = {
     text: (workflow: string, id: string) =>
       `${runText({ workflow, id })} would fail again: it has no failed call to repeat, and no worker has started since; deploy a correction first, or retry ${remedyPhrases.force}`,
   },
+  lostChild: {
+    code: "RUNSTATE",
+    text: (workflow: string, id: string, child: string, isCancelled: boolean) =>
+      `${runText({ workflow, id })} would start the child ${JSON.stringify(child)} anew, because that ${isCancelled ? "was cancelled, and so repeat its finished steps, even those without an undo" : "has been removed, and so repeat its finished steps"}; cancel the run, or, if those steps may take effect again, retry it ${remedyPhrases.force}`,
+  },
   rewindState: {
     code: "RUNSTATE",
     text: (workflow: string, id: string, state: string) =>

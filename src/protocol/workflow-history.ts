@@ -57,7 +57,7 @@ export interface RecordedError {
 export interface StoredRunError extends RecordedError {
   /** A retry with the same code would fail in the same way. */
   readonly needsNewCode?: true;
-  /** A run with maps has a step or task to repeat, so the node need not read its long history. */
+  /** A run with maps repeats a step or task and no child, so the node need not read its history. */
   readonly repeatsItems?: true;
   /** The child whose failure has failed the run. */
   readonly child?: { readonly workflow: string; readonly id: string };

@@ -117,7 +117,7 @@ export function RetryDialog(props: RetryProps) {
               checked={choice?.force === true}
               onChange={(event) => choose({ ...choice, force: event.currentTarget.checked })}
             />{" "}
-            Force a retry with unchanged code
+            Force the retry
           </label>
         )}
       </section>

@@ -80,7 +80,10 @@ export interface CancelOptions extends WriteOptions {
 
 /** Options of `retry`. */
 export interface RetryOptions extends WriteOptions {
-  /** Retries even if the run would fail again with unchanged code. Default false. */
+  /**
+   * Retries even if the run would fail again with unchanged code, or would start a cancelled or
+   * removed child anew. Default false.
+   */
   readonly force?: boolean;
   /**
    * Repeats exactly these calls, as `get` names them. All others keep their outcomes. If two types

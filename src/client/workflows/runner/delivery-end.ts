@@ -188,9 +188,9 @@ export class DeliveryEnd {
     const resumes = skips !== undefined && origin?.type === "undo";
     const request = resumes || replay.calls.root.isEnding ? "retry" : "cancel";
     const message = this.#withLeftovers(reasonOf(error), request);
+    const skipped = replay.usage.maps ? skips?.map((at) => must(replay.order.events[at])) : [];
     const repeatsItems =
-      (replay.usage.maps && skips?.some((at) => isFailedWork(must(replay.order.events[at])))) ||
-      undefined;
+      (skipped?.some(isFailedWork) && !skipped.some((event) => "child" in event)) || undefined;
     const data = errorJson(error, present({ message, needsNewCode, repeatsItems, child, call }));
     const end: TurnEnd = { next: "failed", data, final: skips === undefined, ...this.#handled() };
     const last =

@@ -17,6 +17,8 @@ export class RunCallStates {
    * The first end of each child and task among the pending signals, which the code would receive.
    */
   readonly #ends = new Map<string, RunSignal>();
+  /** The children whose results are pending. A failed one may have been retried on its own. */
+  readonly #succeeded = new Set<string>();
 
   /** `undefined` if the history cannot be read, or has been dropped. */
   static of(
@@ -31,8 +33,10 @@ export class RunCallStates {
     this.run = run;
     this.graph = graph;
     this.#tables = tables;
-    for (const signal of tables.notes.signals(run).toReversed())
+    for (const signal of tables.notes.signals(run).toReversed()) {
       if (!isFromUser(signal)) this.#ends.set(signal.name, signal);
+      if (signal.type === "done") this.#succeeded.add(signal.name);
+    }
   }
 
   stateOf(call: GraphCall): "done" | "failed" | "open" {
@@ -53,6 +57,13 @@ export class RunCallStates {
 
   childOf({ child }: GraphCall): RunRow | undefined {
     return child && childOf(this.#tables, this.run, child);
+  }
+
+  /** Whether this child was removed or cancelled, so that repeating the call starts a new run. */
+  hasLostChild(call: GraphCall): boolean {
+    if (call.child === undefined || this.#succeeded.has(call.child.id)) return false;
+    const child = this.childOf(call);
+    return child === undefined || (child.state === "cancelled" && !child.extension.isReplaceable);
   }
 
   /** Whether a repeated call gets a new key or child id. One that may have acted keeps its key. */

@@ -13,7 +13,7 @@ import { isFinished } from "../../../protocol/verbs/workflow-fields.ts";
 import { storedRefusal } from "../../error-wording.ts";
 import type { ErrorOutcome } from "../../outcome.ts";
 import { type GraphCall, lowest } from "./call-graph.ts";
-import { RunCallStates } from "./call-states.ts";
+import { RunCallStates, isFailure } from "./call-states.ts";
 import { dependentAnswers } from "./given-answers.ts";
 import { qualifiedLabel } from "../recorded-events.ts";
 import {
@@ -34,6 +34,9 @@ export type NamingRetry =
   | { readonly from: string }
   | { readonly only: readonly string[]; readonly isForced: boolean };
 
+/** The plain retries that a request has planned, by the numbers of their runs. */
+type PlainPlans = Map<number, { states: RunCallStates; repeated: readonly GraphCall[] }>;
+
 /** How many calls a refusal lists. */
 const listedCount = 8;
 
@@ -46,8 +49,12 @@ export function refusalOfPlainRetry(
   if (run.state !== "failed") return notFailed(nameOf(tables, run), run.state);
   if (!hasFeature(tables, "retryCheck"))
     return run.isFinal ? notRetryable(nameOf(tables, run)) : undefined;
-  let stuck = isForced && !run.isFinal ? undefined : stuckRunOf(tables, run);
-  if (stuck === undefined) return undefined;
+  if (isForced && !run.isFinal) return undefined;
+  const plans: PlainPlans = new Map();
+  // This comes first, since the other refusals advise `force`, which would override it.
+  const refusal = run.isFinal ? undefined : refusalOfLostChild(tables, run, plans);
+  let stuck = refusal ? undefined : stuckRunOf(tables, run, plans);
+  if (stuck === undefined) return refusal;
   for (let child; (child = stuckChildOf(tables, stuck));) stuck = child;
   const { workflow, id } = nameOf(tables, stuck);
   const states = statesOf(tables, stuck);
@@ -108,6 +115,8 @@ export function checkedPlan(
   const plan = planOnly(graph, states, named);
   if ("obstacle" in plan) return refusalOfOnly(name, states, plan);
   for (const call of plan.named) {
+    if (!retry.isForced && states.stateOf(call) === "failed" && states.hasLostChild(call))
+      return lostChild(name, states, call);
     const child = states.childOf(call);
     const refusal = child?.state === "failed" && refusalOfPlainRetry(tables, child, retry.isForced);
     if (refusal) return refusal;
@@ -173,11 +182,54 @@ export function failedCallsOf({ notes }: RunTables, states: RunCallStates): Grap
   );
 }
 
+/** A new child would repeat the finished steps of the former one, at any depth. */
+function refusalOfLostChild(
+  tables: RunTables,
+  failed: RunRow,
+  plans: PlainPlans,
+): ErrorOutcome | undefined {
+  const { notes } = tables;
+  const runs = new Map([[failed.number, failed]]);
+  for (const run of runs.values()) {
+    const { repeatsItems } = Object(JSON.parse(must(notes.outcome(run)))) as StoredRunError;
+    if (repeatsItems === true && !notes.signals(run).some(isFailure)) continue;
+    const plan = plainPlanOf(tables, run, plans);
+    if (plan === undefined) continue;
+    for (const call of plan.repeated) {
+      if (plan.states.hasLostChild(call))
+        return lostChild(nameOf(tables, failed), plan.states, call);
+      const child = plan.states.childOf(call);
+      if (child?.state === "failed" && !child.isFinal) runs.set(child.number, child);
+    }
+  }
+  return undefined;
+}
+
+function lostChild(
+  { workflow, id }: RunName,
+  states: RunCallStates,
+  call: GraphCall,
+): ErrorOutcome {
+  const isCancelled = states.childOf(call) !== undefined;
+  return storedRefusal("lostChild", workflow, id, must(call.child).id, isCancelled);
+}
+
+function plainPlanOf(tables: RunTables, run: RunRow, plans: PlainPlans) {
+  const states = plans.has(run.number) ? undefined : statesOf(tables, run);
+  if (states !== undefined)
+    plans.set(run.number, { states, repeated: planPlain(states.graph, states).repeated });
+  return plans.get(run.number);
+}
+
 /**
  * Follows a failure down to the children that caused it. Returns a run that would fail again, unless
  * the retry has something to repeat. New code may help at any depth.
  */
-function stuckRunOf(tables: RunTables, failed: RunRow): RunRow | undefined {
+function stuckRunOf(
+  tables: RunTables,
+  failed: RunRow,
+  plans: PlainPlans = new Map(),
+): RunRow | undefined {
   const runs: (RunRow | undefined)[] = [failed];
   const seen = new Set<number>();
   let stuck: RunRow | undefined;
@@ -197,8 +249,7 @@ function stuckRunOf(tables: RunTables, failed: RunRow): RunRow | undefined {
       runs.push(childOf(tables, run, child));
     else if (repeatsItems === true && hasFeature(tables, "maps")) return undefined;
     else {
-      const states = statesOf(tables, run);
-      const repeated = states ? planPlain(states.graph, states).repeated : [];
+      const { states, repeated = [] } = plainPlanOf(tables, run, plans) ?? {};
       const calls = repeated.filter(({ type }) => type !== "scope");
       if (calls.length === 0) return undefined;
       for (const call of calls) runs.push(states?.childOf(call));

@@ -1,7 +1,7 @@
 /** A retry with `only`, where it meets deploys, long histories, UUIDs and expired children. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { workflow, type WorkflowContext } from "../../../../src/index.ts";
+import { workflow, type WorkflowContext, type WorkflowFunction } from "../../../../src/index.ts";
 import { bankWorkshop, payrolls, people, withAlert } from "../bank.ts";
 import { failing } from "../workshop.ts";
 
@@ -160,6 +160,37 @@ suite("the surroundings of a retry", () => {
     await w.after();
     assert.match(w.warnings.join(), /can undo step "pay 1"/);
   });
+
+  const parents: Record<string, WorkflowFunction> = {
+    parent: (ctx) => ctx.child("c", "c"),
+    grandparent: (ctx, input) => (input ? ctx.child("c", "c") : ctx.child("middle", "w", 1)),
+    "parent with a map": (run) =>
+      run.map("all", [0, 1], { concurrency: 2 }, (ctx, at) =>
+        at === 0 ? ctx.child("c", "c") : ctx.step("mail", failing("down"), { attempts: 1 }),
+      ),
+  };
+  for (const [who, code] of Object.entries(parents))
+    for (const end of ["remove", "cancel"] as const)
+      test(`after a child's ${end}, only a forced retry of its ${who} starts it anew`, async () => {
+        await using w = await bankWorkshop();
+        const children = w.db.workflows("c");
+        children.work({ onError() {} }, async (ctx) => {
+          await ctx.step("pay", ({ key }) => w.bank.transfer("ann", key));
+          await ctx.step("ship", failing("down"), { attempts: 1 });
+        });
+        await w.deploy(code);
+        await w.start();
+        await children[end]((await children.list())[0]?.id ?? "");
+        await w.after("1m");
+        const refusal = { code: "RUNSTATE", message: /would start .* anew.* with force/ };
+        for (const dryRun of [true, false])
+          await assert.rejects(w.runs.retry("r", { dryRun }), refusal);
+        if (who === "parent" && end === "remove")
+          await assert.rejects(w.runs.retry("r", { only: ["c"] }), refusal);
+        assert.deepEqual([(await w.after("1m")).state, w.bank.paid], ["failed", ["ann"]]);
+        await w.runs.retry("r", { force: true });
+        assert.deepEqual([(await w.after("1m")).state, w.bank.paid], ["failed", ["ann", "ann"]]);
+      });
 
   test("a cancel undoes a failed child that was retried, and has expired since", async () => {
     await using w = await bankWorkshop();
