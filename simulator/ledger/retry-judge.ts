@@ -86,14 +86,18 @@ function judgePayments(evidence: Evidence, ledger: Ledger): void {
       (retry) => retry.at < effect.at && (first.at < retry.at || replacesRunOf(retry, first.order)),
     );
     const [reason] = retries.flatMap((retry) => {
-      if (renewsUnrecorded(retry, first.order)) return "after a crash left no record";
+      if (renewsUnrecorded(retry, first.order) && isReported(evidence, first))
+        return "after a crash left no record";
       if (entriesFor(retry, first.order).every(({ key }) => key === "same")) return [];
       if ([first.key, ...runsOf(first.order)].some((key) => ledger.refunds.has(key)))
         return "after a refund";
       if (asksFor(evidence, retry, first.order)) return "on request";
       const mayChange = entriesFor(retry, first.order).some(({ key }) => key === "newIfChanged");
       if (mayChange && retries.some(repeatsFinished)) return "after an earlier result has changed";
-      return isInCancelledChild(retry, first.order) ? "in place of a cancelled child" : [];
+      const mayReplace = retry.force === true || retry.from !== undefined;
+      return mayReplace && isInCancelledChild(retry, first.order)
+        ? "in place of a cancelled child"
+        : [];
     });
     if (reason !== undefined) evidence.count(`paid again ${reason}`);
     else evidence.violate("an item is paid twice", `${item}, by a ${first.order.call.type}`);
@@ -193,6 +197,10 @@ function isInCancelledChild({ before }: Retry, order: Order): boolean {
 /** No dry run can list a step whose worker was lost before it had written anything about it. */
 function renewsUnrecorded(retry: Retry, { call }: Order): boolean {
   return call.id === retry.id && stepOf(retry.before, call) === undefined && repeatsFinished(retry);
+}
+
+function isReported({ reports }: Evidence, { key }: Request): boolean {
+  return reports.some(({ message }) => message.endsWith(`its former key ${key}`));
 }
 
 /** Another result gives new keys to the unfinished calls after it. */

@@ -47,6 +47,7 @@ export class RunDelivery {
   readonly #replay: Replay;
   readonly #turns: Turns;
   readonly #history: HistoryWriter;
+  readonly #keys: RunKeys;
   readonly #output: OutputWriter;
   readonly #steps: Steps;
   readonly #waits: Waits;
@@ -105,6 +106,7 @@ export class RunDelivery {
     this.#replay = replay;
     this.#turns = turns;
     this.#history = history;
+    this.#keys = keys;
     const nowMs = (): number => turns.nowMs;
     this.#output = new OutputWriter({
       caller,
@@ -247,6 +249,8 @@ export class RunDelivery {
       retried: this.#memory.retried,
       turns: this.#turns,
       history: this.#history,
+      keys: this.#keys,
+      report: (error, call) => this.#host.report(error, this.#run.id, call),
       advanceStops,
     });
   }

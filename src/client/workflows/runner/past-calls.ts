@@ -21,6 +21,8 @@ export interface PastCall {
   cause?: number | undefined;
   /** Its key may have had an effect, and no result is known. */
   isUnsettled: boolean;
+  /** It was open without a record before a retry, so no dry run has listed it. */
+  isUnrecorded?: boolean;
   /** A cancel has something to stop or undo for it. */
   needsStop: boolean;
   /** The place of its last outcome. */
@@ -96,6 +98,7 @@ export class PastCalls {
     const key = keyOfCall(event);
     const call = this.#use(key, place, event.cause);
     call.isUnsettled = event.event !== "done";
+    call.isUnrecorded = false;
     call.needsStop ||= event.hasUndo === true || event.type === "child" || event.type === "task";
     this.#origins.push({ key, cause: call.cause });
     if (event.event !== "attempt") this.named.delete(key);
@@ -112,7 +115,10 @@ export class PastCalls {
     this.#origins.push({ key: `${event.event}:${"scope" in event ? event.scope : ""}` });
     if (event.event === "started") this.#use(event.call, place, undefined).needsStop = true;
     else if (event.event === "unrecorded")
-      for (const [key, cause] of Object.entries(event.causes)) this.#use(key, place, cause);
+      for (const [key, cause] of Object.entries(event.causes)) {
+        const isListed = this.byKey.get(key)?.isUnsettled === true;
+        this.#use(key, place, cause).isUnrecorded ||= !isListed;
+      }
     else if (event.event === "reuse")
       for (const [index, at] of event.places.entries()) {
         this.#touch(must(this.#origins[at]).key, place).cause = event.causes[index];

@@ -19,6 +19,7 @@ import type { CallOutcome, HistoryWriter } from "./history-writer.ts";
 import type { PastCall, PastCalls } from "./past-calls.ts";
 import type { Replay } from "./replay.ts";
 import type { RetriedCalls } from "./retried-calls.ts";
+import type { RunKeys } from "./run-keys.ts";
 import type { Turns } from "./turns.ts";
 import type { KeptEvents } from "./kept-events.ts";
 
@@ -27,6 +28,8 @@ interface RepeatsParts {
   readonly retried: RetriedCalls;
   readonly turns: Turns;
   readonly history: HistoryWriter;
+  readonly keys: RunKeys;
+  readonly report: (error: unknown, call: CallName) => void;
   /** Works on the scopes that end. Returns whether anything has changed. */
   advanceStops(): Promise<boolean>;
 }
@@ -276,12 +279,21 @@ export class Repeats {
       needsRules3 ||= call.begun === undefined && replay.renewals.needsRules3(call);
     }
     if (renewed.length === 0 && !needsRules3) return false;
+    for (const call of renewed) this.#maybeReportUnlisted(call);
     const renews = renewed.map(({ key }) => key);
     const lostUndos = renewed
       .filter((call) => "undoesUnfinished" in call && call.undoesUnfinished)
       .map(({ key }) => key);
     await history.addOfRun({ event: "renew", renews, lostUndos });
     return true;
+  }
+
+  /** The operator has seen every other new key in the dry run. */
+  #maybeReportUnlisted(call: Call): void {
+    if (this.#past.byKey.get(call.key)?.isUnrecorded !== true) return;
+    const { keys, report } = this.#parts;
+    const text = `${callText(call)} may have acted before the retry without leaving a record, and now gets a new key because an earlier result or the order of the calls has changed; check for an effect with its former key ${keys.ofCall(call)}`;
+    report(new Error(text), call);
   }
 
   #keyFor(call: Call): "same" | "new" | "unknown" {

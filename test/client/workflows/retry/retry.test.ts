@@ -441,6 +441,9 @@ suite("keys and results after going back", () => {
         assert.equal((await w.after()).state, "failed");
       }
       assert.deepEqual(w.bank.paid, ["ann", "bob", "eve"]);
+      // No dry run can list a step without a record.
+      const reports = w.errors.filter((text) => /"charge" may have acted .* key \S+/.test(text));
+      assert.equal(reports.length, isRecorded ? 0 : 2);
     });
 
   test("a branch that now reaches a name first does not get another branch's key", async () => {
