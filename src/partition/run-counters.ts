@@ -28,7 +28,7 @@ export class RunCounters {
   /** Call it before {@link add}. Logs a workflow's first expiry; an outage can cause thousands. */
   maybeWarnOfExpiry(run: RunName, logger: Logger): void {
     if (this.of(run.workflow).expired > 0) return;
-    const text = `keepFailed has removed ${runText(run)} without undoing its steps; the metric truba_workflow_runs_expired_total counts further ones`;
+    const text = `keepFailed has removed ${runText(run)}; the metric truba_workflow_runs_expired_total counts further ones`;
     // The application's logger must not run during apply.
     queueMicrotask(() => logger.warn({ ...run }, text));
   }

@@ -120,8 +120,8 @@ export interface WorkflowOptions<
   /**
    * Removes failed runs after a time or beyond a count, as in `{ for: "7d" }`. Default: they stay.
    *
-   * Like `remove`, it frees the id and undoes nothing. It spares a run with unconsumed signals or an
-   * incomplete undo, and a child whose parent may still retry or cancel it. Needs feature level 4.
+   * Like `remove`, it frees the id. It spares a run with unconsumed signals or with steps to undo,
+   * and a child whose parent may still retry or cancel it. Needs feature level 4.
    */
   readonly keepFailed?: KeepFailed;
   /**

@@ -58,13 +58,9 @@ export class FailedRuns {
     return (this.#next ??= this.#nextRemoval()).atMs;
   }
 
-  /** Returns the run that is due, for the caller to remove, or else spares it. */
-  takeDue(): RunRow | undefined {
-    const { runs } = this.#tables;
-    const run = must(runs.get((this.#next ?? this.#nextRemoval()).number));
-    if (this.whySpared(run) === undefined) return run;
-    runs.put({ ...run, isSpared: true });
-    return undefined;
+  /** The run whose turn comes at {@link nextDue}. The caller removes or spares it. */
+  due(): RunRow {
+    return must(this.#tables.runs.get((this.#next ?? this.#nextRemoval()).number));
   }
 
   /** For a run that finishes, restarts or is removed. Returns the number of rows changed. */
@@ -77,7 +73,7 @@ export class FailedRuns {
     return children.length;
   }
 
-  /** What the removal of a failed run would lose or double, with the remedy. */
+  /** What the removal of a failed run would lose or double, as far as its row shows. */
   whySpared(run: RunRow): string | undefined {
     const { runs, notes, workflows } = this.#tables;
     const parent = runs.get(run.parent);

@@ -10,6 +10,7 @@ import type { SessionLifecycle } from "../sessions/session-lifecycle.ts";
 import { RunQuestions } from "./questions/run-questions.ts";
 import { KeptHistories } from "./finished/kept-histories.ts";
 import type { RunName } from "./run-errors.ts";
+import { hasWorkToUndo } from "./retry/call-states.ts";
 import type { RunRewinds } from "./retry/run-rewinds.ts";
 import { type RunRow, extended } from "./run-row.ts";
 import { type RunTables, findRun, hasFeature, nameOf, sessionOf } from "./run-tables.ts";
@@ -112,9 +113,13 @@ export class RunEnds {
 
   /** Handles the run that is due by `keepFailed`, and returns the number of rows changed. */
   expireFailed(moment: Moment): number {
-    const { failed, events, workflows } = this.#tables;
-    const run = failed.takeDue();
-    if (run === undefined) return 1;
+    const { failed, events, workflows, runs } = this.#tables;
+    const run = failed.due();
+    if (failed.whySpared(run) !== undefined || hasWorkToUndo(this.#tables, run)) {
+      runs.put({ ...run, isSpared: true });
+      // Its records count as rows, since reading them takes time.
+      return 1 + sessionOf(this.#tables, run).recordsCount;
+    }
     events.report(workflows.nameOf(run.kind), "expired", run.id);
     return this.remove(run, moment);
   }

@@ -207,9 +207,11 @@ export class RunReads {
     const former = errorOfCancelled(this.#tables.notes.formerError(run), false);
     if (former !== undefined)
       warnings.push(`the previous run with this id was cancelled, and ${former.message}`);
-    const spared = run.isSpared ? this.#tables.failed.whySpared(run) : undefined;
-    if (spared !== undefined)
-      warnings.push(`keepFailed does not remove this run, because ${spared}`);
+    if (run.isSpared) {
+      const reason =
+        this.#tables.failed.whySpared(run) ?? "it has steps to undo; cancel, retry or remove it";
+      warnings.push(`keepFailed does not remove this run, because ${reason}`);
+    }
     return warnings.join("; also, ") || undefined;
   }
 

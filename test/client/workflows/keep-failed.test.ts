@@ -24,7 +24,7 @@ suite("keepFailed", () => {
     await w.runs.retry("retried");
     await w.deploy(fails, { as: workflow("w", brief) });
     assert.deepEqual(await failedAfter(w, "59m"), ["retried"]);
-    assert.match(w.warnings.join(), /^keepFailed has removed run "old" .* without undoing/);
+    assert.match(w.warnings.join(), /^keepFailed has removed run "old"/);
     assert.deepEqual(await failedAfter(w, "2m"), []);
   });
 
@@ -65,12 +65,29 @@ suite("keepFailed", () => {
       assert.match(String((await w.after("2h")).warning), /keepFailed .* undo is incomplete/);
     });
 
+  for (const owner of ["it", "its failed child"])
+    test(`spares a run until a cancel has undone the steps of ${owner}`, async () => {
+      await using w = await workshop(workflow("w", brief));
+      await w.deploy(async (ctx, input) => {
+        if (input === "its failed child") return ctx.child("kid", "w", "it");
+        await undoable(ctx, w.ran, "pay");
+        return fails(ctx, null);
+      });
+      await w.start(owner);
+      assert.match(String((await w.after("2h")).warning), /keepFailed .* steps to undo; cancel/);
+      await w.runs.cancel("r");
+      assert.deepEqual([await failedAfter(w, "1s"), w.ran], [[], ["pay", "undo pay"]]);
+    });
+
   for (const end of ["retry", "cancel", "remove", "restart", "return"] as const)
     test(`spares a child until its parent's ${end}`, async () => {
       await using w = await workshop();
       let isDown = true;
       w.db.workflows(workflow("kid", brief)).work({ onError() {} }, async (ctx) => {
-        await undoable(ctx, w.ran, "pay");
+        // A child with something to undo would stay in any case.
+        await (end === "cancel"
+          ? undoable(ctx, w.ran, "pay")
+          : ctx.step("pay", () => w.ran.push("pay")));
         await ctx.step("mail", () => isDown && failing("down")(), once);
       });
       await w.deploy(async (ctx, input) => {
