@@ -18,7 +18,7 @@ import { replicasWaitMs } from "../../protocol/heartbeat.ts";
 import { RespError, type RespReply } from "../../protocol/resp/resp-reply.ts";
 import type { Consistency } from "../consistency-flag.ts";
 import type { ClusterMessages } from "./cluster-messages.ts";
-import { slotOfCommand } from "./command-slot.ts";
+import { slotOfCommand, textOf } from "./command-slot.ts";
 import { fieldsOf } from "./reply-fields.ts";
 import type { TypedRequest } from "./typed-line.ts";
 
@@ -58,6 +58,10 @@ export class NoReplyError extends Error {
 const unknownOutcomeCodes = new Set(["UNKNOWNOUTCOME", "STOPPED"]);
 const shutdownCodes = new Set(["SHUTTINGDOWN", "STOPPED"]);
 
+/** A node is silent while it plans the retry of a large map, and a resend would repeat that work. */
+const planningCommands = /^WORKFLOW\.(?:RETRY|DRYRUN)$/i;
+const planningSilenceFactor = 5;
+
 const retryEveryMs = 50;
 /** Limits retries, so that a request that crashes every node it reaches is not resent forever. */
 const lossesMaxCount = 8;
@@ -91,8 +95,12 @@ export class CommandSender {
   #foreignClusterError: string | undefined;
   /** The feature level of the last heartbeat. It stays known during a failover. */
   #level: number | undefined;
+  /** The links read this at each heartbeat, so a command can raise `silentBeats` while it runs. */
+  readonly #patience: Omit<SenderTimeouts, "silentBeats"> & { silentBeats: number };
 
-  constructor(options: SenderOptions, news: ClusterMessages) {
+  constructor(given: SenderOptions, news: ClusterMessages) {
+    this.#patience = { ...given.patience };
+    const options = { ...given, patience: this.#patience };
     this.#options = options;
     this.#ids = new RequestIds(options.random);
     let settle: (error?: TrubaError) => void;
@@ -139,10 +147,14 @@ export class CommandSender {
     const hangUp = (): void => {
       for (const link of this.#commandLinks.keys()) this.#hangUp(link);
     };
+    const { silentBeats } = this.#patience;
+    if (planningCommands.test(textOf(command.words[0] ?? "")))
+      this.#patience.silentBeats *= planningSilenceFactor;
     signal.addEventListener("abort", hangUp);
     try {
       return await this.#sendWithRetries({ ...command, words: [...command.words, ...id] }, signal);
     } finally {
+      this.#patience.silentBeats = silentBeats;
       signal.removeEventListener("abort", hangUp);
       if (command.takesRequestId) this.#ids.settle(this.#ids.last);
     }

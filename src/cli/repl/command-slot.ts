@@ -12,6 +12,6 @@ export function slotOfCommand([command = "", key]: readonly (string | Uint8Array
   return /^QUEUE\.(?!LIST$)/.test(name) ? slotOfName(textOf(key)) : undefined;
 }
 
-function textOf(word: string | Uint8Array): string {
+export function textOf(word: string | Uint8Array): string {
   return Buffer.from(word).toString("utf8");
 }

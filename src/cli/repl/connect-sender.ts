@@ -13,9 +13,9 @@ import { CommandSender, interactiveTimeouts } from "./command-sender.ts";
 export async function connectSender(
   flags: NodeFlags & { readonly consistency?: Consistency },
   name: string,
-  { news = new ClusterMessages(), patience = interactiveTimeouts } = {},
+  { news = new ClusterMessages() } = {},
 ): Promise<CommandSender> {
-  const options = { ...clientOptionsOf(flags), name, patience };
+  const options = { ...clientOptionsOf(flags), name, patience: interactiveTimeouts };
   const sender = new CommandSender(options, news);
   sender.consistency = flags.consistency ?? "linearizable";
   try {

@@ -7,7 +7,6 @@ import type { ResponseOf } from "../../protocol/verbs/requests.ts";
 import type { RespReply } from "../../protocol/resp/resp-reply.ts";
 import { cellText, jsonLine, print } from "../output.ts";
 import { valueAnswer, verbText } from "../repl/answer-text.ts";
-import { interactiveTimeouts } from "../repl/command-sender.ts";
 import { connectSender } from "../repl/connect-sender.ts";
 import { fieldsOf } from "../repl/reply-fields.ts";
 import { itemListText } from "../repl/map-text.ts";
@@ -25,9 +24,6 @@ import { Retries, type RetryFlags } from "./retries.ts";
 import type { ShellVerb } from "./shell-verbs.ts";
 import type { Values } from "./values.ts";
 
-/** A node is silent while it plans the retry of a large map, and a resend would repeat that work. */
-const retryTimeouts = { ...interactiveTimeouts, silentBeats: 15 };
-
 /**
  * Sets exit code 1 if the response reports a failure. Throws CommandFailure if the request fails.
  */
@@ -36,13 +32,8 @@ export async function runVerb(
   values: Values,
   flags: RetryFlags & { readonly all?: boolean },
 ): Promise<void> {
-  const isRetry = verb.name === "workflow.retry" || verb.name === "workflow.dryrun";
-  const sender = await connectSender(
-    flags,
-    "truba-shell",
-    isRetry ? { patience: retryTimeouts } : {},
-  );
-  if (isRetry) {
+  const sender = await connectSender(flags, "truba-shell");
+  if (verb.name === "workflow.retry" || verb.name === "workflow.dryrun") {
     const dryRun = flags.dryRun === true || verb.name === "workflow.dryrun";
     return new Retries(sender, values, { ...flags, dryRun }).run().finally(() => sender.close());
   }

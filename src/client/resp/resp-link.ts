@@ -387,7 +387,7 @@ export class RespLink {
   #scheduleHeartbeat(patience: LinkTimeouts): void {
     this.#watch = afterSilence(this.#clock, patience.beatMs, () => {
       if (!this.#open) return;
-      if (this.#silentBeats++ === patience.silentBeats) {
+      if (this.#silentBeats++ >= patience.silentBeats) {
         this.leave(`the node was silent for ${patience.silentBeats * patience.beatMs} ms`);
         return;
       }

@@ -169,6 +169,24 @@ suite("the REPL's cluster client", () => {
     assert.deepEqual(world.told, ["reconnected node 1"]);
   });
 
+  for (const verb of ["retry", "dryrun"])
+    it(`a node may be silent for longer while it plans a ${verb}, and only then`, async () => {
+      const client = await world.connected(2);
+      const { beatMs, silentBeats } = patience;
+      const command = `WORKFLOW.${verb.toUpperCase()}`;
+      const pass = (ms: number) => new Promise<void>((done) => void world.clock.after(ms, done));
+      world.node(0).frozen = true;
+      const ending = new AbortController();
+      const planned = client.call(request(`workflow ${verb} payroll r`), ending.signal);
+      await pass(4 * silentBeats * beatMs);
+      assert.deepEqual(world.told, []);
+      ending.abort();
+      await assert.rejects(planned, { reason: "interrupted" });
+      await pass(silentBeats * beatMs);
+      assert.deepEqual(world.told, ["reconnected node 1"]);
+      assert.ok(!world.whoGot(command).includes("node 1"));
+    });
+
   it("a blocking command does not make the node appear lost", async () => {
     const client = await world.connected(2);
     const ending = new AbortController();
