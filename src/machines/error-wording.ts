@@ -159,7 +159,7 @@ const refusals = {
   lostChild: {
     code: "RUNSTATE",
     text: (workflow: string, id: string, child: string, isCancelled: boolean) =>
-      `${runText({ workflow, id })} would start the child ${JSON.stringify(child)} anew, because that ${isCancelled ? "was cancelled, and so repeat its finished steps, even those without an undo" : "has been removed, and so repeat its finished steps"}; cancel the run, or, if those steps may take effect again, retry it ${remedyPhrases.force}`,
+      `${runText({ workflow, id })} would start the child ${JSON.stringify(child)} anew and repeat its finished steps, because that child was ${isCancelled ? "cancelled" : "removed"}; cancel the run, or, if those steps may take effect again, retry it ${remedyPhrases.force}`,
   },
   rewindState: {
     code: "RUNSTATE",
