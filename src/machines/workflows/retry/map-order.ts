@@ -42,6 +42,11 @@ export class MapOrder {
       .find((key) => this.items.has(key));
   }
 
+  /** As {@link itemOf}, but the scope of an item belongs to that item. */
+  itemAt(call: string): string | undefined {
+    return this.items.has(call) ? call : this.itemOf(call);
+  }
+
   /**
    * Moves the `changed` events to the end of the order, with all that may depend on them. Items of
    * one name count as one, since only their order tells their calls apart.

@@ -20,6 +20,7 @@ import {
   type Obstacle,
   type RetryPlan,
   hasEffect,
+  mayHaveActed,
   planFrom,
   planOnly,
   planPlain,
@@ -339,10 +340,8 @@ function isHarmlessTarget(states: RunCallStates, target: GraphCall): boolean {
   const finished = plan.repeated.filter((call) => states.stateOf(call) === "done");
   const firstChange = lowest(finished.map(({ lastRank }) => lastRank));
   // Another result of the undone work gives later calls new keys.
-  const mayActTwice = ({ type, causeRank, latest }: GraphCall): boolean =>
-    type !== "atomic" &&
-    causeRank >= firstChange &&
-    !(latest?.event === "error" && latest.error.name === "FatalError");
+  const mayActTwice = (call: GraphCall): boolean =>
+    call.type !== "atomic" && call.causeRank >= firstChange && mayHaveActed(call);
   const isHarmless = (call: GraphCall): boolean =>
     !hasEffect(call) ||
     states.graph.undoOf(call)?.latest?.event === "done" ||

@@ -187,7 +187,7 @@ export function hasEffect({ type }: GraphCall): boolean {
 }
 
 /** A failed child may have finished steps, whatever its error is. */
-function mayHaveActed(call: GraphCall): boolean {
+export function mayHaveActed(call: GraphCall): boolean {
   const { type, latest } = call;
   if (latest?.event !== "error" || type === "child") return hasEffect(call);
   return (type === "step" || type === "task") && latest.error.name !== "FatalError";
@@ -211,7 +211,7 @@ function namedBy(graph: CallGraph, states: CallStates, given: ReadonlySet<GraphC
         .every((each) => graph.maps.itemOf(each.key) === outerItem || hasFailedItem(graph, each))
     );
   });
-  const itemOf = ({ key }: GraphCall) => (graph.maps.items.has(key) ? key : graph.maps.itemOf(key));
+  const itemOf = ({ key }: GraphCall) => graph.maps.itemAt(key);
   const undoRanks = new Map(
     graph.calls.filter(({ type }) => type === "undo").map((undo) => [itemOf(undo), undo.lastRank]),
   );
@@ -264,7 +264,7 @@ function failuresOfOtherItems(
   target: GraphCall,
   affected: ReadonlySet<GraphCall>,
 ): GraphCall[] {
-  const itemOf = ({ key }: GraphCall) => (graph.maps.items.has(key) ? key : graph.maps.itemOf(key));
+  const itemOf = ({ key }: GraphCall) => graph.maps.itemAt(key);
   if (itemOf(target) === undefined) return [];
   const around = new Set([undefined, ...[target, ...graph.scopesOf(target)].map(itemOf)]);
   return graph.calls.filter(
