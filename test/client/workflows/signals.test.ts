@@ -103,6 +103,35 @@ describe("waitFor", () => {
   });
 });
 
+describe("two waits for one signal", () => {
+  const codes: Record<string, WorkflowFunction> = {
+    "a wait that has lost a race": async (ctx) => {
+      await Promise.race([ctx.waitFor("m"), ctx.sleep("1h")]);
+      return ctx.waitFor("m");
+    },
+    "waits that were made together": (ctx) => Promise.all([ctx.waitFor("m"), ctx.waitFor("m")]),
+    "one item of a map": (run) =>
+      run.map("all", [1, 2], { concurrency: 2 }, (ctx) => ctx.waitFor("m")),
+    "a wait whose branch goes on": (ctx) =>
+      Promise.all([
+        ctx.waitFor("m").then(() => ctx.sleep("1s")),
+        ctx.sleep("1h").then(() => ctx.waitFor("m")),
+      ]),
+  };
+  for (const [what, code] of Object.entries(codes)) {
+    const warns = what.includes("lost");
+    test(`the worker ${warns ? "warns" : "does not warn"} if the signal goes to ${what}`, async () => {
+      await using w = await workshop();
+      await w.deploy(code);
+      await w.start();
+      await w.after("2h");
+      await w.runs.signal("r", "m");
+      assert.equal((await w.after()).state, "waiting");
+      assert.match(w.warnings.join(), warns ? /signal "m" .* lost a race.* timeout/ : /^$/);
+    });
+  }
+});
+
 describe("restart", () => {
   test("restart keeps the id and unused signals, clears the history and uses the current version", async () => {
     await using w = await workshop();

@@ -139,6 +139,7 @@ export class RunDelivery {
       history,
       keys,
       report,
+      warn: (text) => host.warnRarely("waits", text),
       mayBegin: (call) => this.#mayBegin(call),
     });
     this.#tasks = new TaskStops({ caller, replay, turns, history, keys, waits: this.#waits });

@@ -41,6 +41,7 @@ interface WaitsParts {
   readonly history: HistoryWriter;
   readonly keys: RunKeys;
   readonly report: (error: unknown, call: CallName) => void;
+  readonly warn: (text: string) => void;
   /** False for most calls once the code has failed. */
   readonly mayBegin: (call: Call) => boolean;
 }
@@ -85,8 +86,25 @@ export class Waits {
     const unbegun = replay.calls.index.unbegun.list().filter((call) => !stopperOf(call));
     for (const call of unbegun) if (call.type !== "item") await this.#begin(call);
     const ended = firstEndedWait(this.active, turns, this.#awaiting);
+    const { count } = replay.calls;
     if (ended !== undefined) await this.end(ended);
+    if (ended?.signal?.type === "signal" && replay.calls.count === count)
+      this.#maybeWarnOfLoser(ended.call, ended.signal);
     return ended !== undefined || (unbegun.length > 0 && this.#maybeStartItem(unbegun));
+  }
+
+  /** For a signal after which the code has made no call. Nothing shows whether it awaits a promise. */
+  #maybeWarnOfLoser({ state, cause, scope }: Call, { name }: RunSignal): void {
+    const { replay, warn } = this.#parts;
+    const isLater = (call: Call): boolean =>
+      call.type === "waitFor" &&
+      call.signals.includes(name) &&
+      call.scope === scope &&
+      call.cause !== cause;
+    if (state !== "closed" || !this.active.some(isLater)) return;
+    warn(
+      `the signal "${name}" of run "${replay.parts.id}" has gone to an earlier waitFor, which may have lost a race, while a later one still waits; use the option timeout of waitFor, or put the race into ctx.scope`,
+    );
   }
 
   async #maybeStartItem(unbegun: readonly Call[]): Promise<boolean> {
