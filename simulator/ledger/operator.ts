@@ -26,6 +26,11 @@ const patienceDefaultMs = 3 * 3_600_000;
 /** Longer than any request to the ledger. */
 const settleMs = 300;
 
+interface Advice {
+  readonly id: string;
+  readonly request: RetryRequest;
+}
+
 export class Operator {
   readonly #desk: Desk;
   readonly #evidence: Evidence;
@@ -152,8 +157,9 @@ export class Operator {
   }
 
   async #retrySomehow(run: SeenRun): Promise<void> {
-    let refusal = await this.#retry(run.id, this.#randomRequest(run));
-    for (let advice; (advice = adviceIn(refusal ?? "")) && !chance(this.#random, 0.2);) {
+    let advice: Advice | undefined = { id: run.id, request: this.#randomRequest(run) };
+    let refusal = await this.#retry(run.id, advice.request);
+    while ((advice = adviceIn(refusal ?? "", advice)) && !chance(this.#random, 0.2)) {
       this.#evidence.count("advice followed");
       refusal = await this.#retry(advice.id, advice.request);
       // A failed child may need a retry of its own first. The refusal then names that run.
@@ -268,12 +274,13 @@ export class Operator {
 }
 
 /** The request that a refusal spells out, for the run that it names last before that. */
-function adviceIn(refusal: string): { id: string; request: RetryRequest } | undefined {
-  const [, parent] = /^run "([^"]+)".* would start the child .* with force$/.exec(refusal) ?? [];
-  if (parent !== undefined) return { id: parent, request: { force: true } };
+function adviceIn(refusal: string, refused: Advice): Advice | undefined {
+  if (refusal.endsWith("repeat this retry with force"))
+    return { ...refused, request: { ...refused.request, force: true } };
+  const force = refusal.includes("accepted only with force") && { force: true };
   const [, id, option, value] =
     /.*run "([^"]+)".*; .*\b(only|from) (\[".*?"\]|"[^"]+")/.exec(refusal) ?? [];
   return id === undefined
     ? undefined
-    : { id, request: { [must(option)]: JSON.parse(must(value)) as unknown } };
+    : { id, request: { [must(option)]: JSON.parse(must(value)) as unknown, ...force } };
 }

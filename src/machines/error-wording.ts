@@ -159,7 +159,13 @@ const refusals = {
   lostChild: {
     code: "RUNSTATE",
     text: (workflow: string, id: string, child: string, isCancelled: boolean) =>
-      `${runText({ workflow, id })} would start the child ${JSON.stringify(child)} anew and repeat its finished steps, because that child was ${isCancelled ? "cancelled" : "removed"}; cancel the run, or, if those steps may take effect again, retry it ${remedyPhrases.force}`,
+      `${runText({ workflow, id })} would start the child ${JSON.stringify(child)} anew and repeat its finished steps, because that child was ${isCancelled ? "cancelled" : "removed"}; cancel the run, or, if those steps may take effect again, repeat this retry ${remedyPhrases.force}`,
+  },
+  /** Adds to the advice of another refusal, in its stored form. */
+  andForce: {
+    code: "RUNSTATE",
+    text: (refusal: string, child: string): string =>
+      `${rewordedText(refusal)}; that would repeat the finished steps of the cancelled or removed child ${JSON.stringify(child)}, so it is accepted only ${remedyPhrases.force}`,
   },
   rewindState: {
     code: "RUNSTATE",

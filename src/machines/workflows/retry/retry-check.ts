@@ -115,9 +115,9 @@ export function checkedPlan(
   }
   const plan = planOnly(graph, states, named);
   if ("obstacle" in plan) return refusalOfOnly(name, states, plan);
+  const lost = retry.isForced ? undefined : lostChildIn(plan, states);
+  if (lost !== undefined) return lostChild(name, states, lost);
   for (const call of plan.named) {
-    if (!retry.isForced && states.stateOf(call) === "failed" && states.hasLostChild(call))
-      return lostChild(name, states, call);
     const child = states.childOf(call);
     const refusal = child?.state === "failed" && refusalOfPlainRetry(tables, child, retry.isForced);
     if (refusal) return refusal;
@@ -204,6 +204,11 @@ function refusalOfLostChild(
     }
   }
   return undefined;
+}
+
+/** Naming a child that has succeeded asks for a new run. */
+function lostChildIn({ named }: RetryPlan, states: RunCallStates): GraphCall | undefined {
+  return named.find((call) => states.stateOf(call) === "failed" && states.hasLostChild(call));
 }
 
 function lostChild(
@@ -295,7 +300,7 @@ function adviceFor(tables: RunTables, states: RunCallStates): ErrorOutcome | und
     count: calls.length,
   });
   const later = plan.kept.filter(({ type, causeRank }) => type !== "item" && causeRank >= plan.cut);
-  return storedRefusal(
+  const advice = storedRefusal(
     "needsOnly",
     name.workflow,
     name.id,
@@ -303,6 +308,8 @@ function adviceFor(tables: RunTables, states: RunCallStates): ErrorOutcome | und
     listed(later),
     run.isFinal,
   );
+  const lost = lostChildIn(plan, states);
+  return lost ? storedRefusal("andForce", advice.text, must(lost.child).id) : advice;
 }
 
 function refusalOfOnly(

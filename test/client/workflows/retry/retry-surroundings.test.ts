@@ -192,6 +192,16 @@ suite("the surroundings of a retry", () => {
         assert.deepEqual([(await w.after("1m")).state, w.bank.paid], ["failed", ["ann", "ann"]]);
       });
 
+  test("the advice to repeat a removed child with only says that it needs force", async () => {
+    await using w = await bankWorkshop();
+    await w.deploy((ctx) => withAlert(ctx, ctx.child("c", "other")));
+    await w.db.workflows("other").remove((await w.start()).steps?.[0]?.child?.id ?? "");
+    await w.after();
+    await assert.rejects(w.runs.retry("r"), /with only \["c"\].* accepted only with force$/);
+    await w.runs.retry("r", { only: ["c"], force: true });
+    assert.equal((await w.after()).state, "waiting");
+  });
+
   test("a cancel undoes a failed child that was retried, and has expired since", async () => {
     await using w = await bankWorkshop();
     const child = workflow("c", { keep: "1m" });
