@@ -32,7 +32,7 @@ import { isOwnFatalError, recordedError } from "./recorded-error.ts";
 import { awaitOutsideStep, Blocked, type End, NewerRun, type Replay } from "./replay.ts";
 import type { RunCache } from "../run-cache.ts";
 import type { RunKeys } from "./run-keys.ts";
-import { setAsideWithin } from "./set-aside.ts";
+import { setAsideIn } from "./set-aside.ts";
 import type { SharedOutput } from "./shared-output.ts";
 import { cancelRun, graceFields } from "./stops.ts";
 import { givenUpError, stopTask } from "./tasks.ts";
@@ -122,9 +122,8 @@ export class DeliveryEnd {
     if (next === "done" && turns.seen === 0) this.#warnOfDroppedSignals();
     if (next === "restart") this.#warnOfDroppedUndos();
     this.#reportAbandoned();
-    const { scopes, undos, order } = replay;
-    if (scopes.isUsed && undos.owed.length + setAsideWithin(order, scopes.undone).length > 0)
-      this.#reportOwedUndos();
+    const { scopes, undos } = replay;
+    if (scopes.isUsed && undos.owed.length + setAsideIn(replay).length > 0) this.#reportOwedUndos();
     return true;
   }
 

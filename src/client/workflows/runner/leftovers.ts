@@ -12,7 +12,7 @@ import { callText } from "./calls.ts";
 import { parsed } from "../definition.ts";
 import type { HistoryWriter } from "./history-writer.ts";
 import type { Replay } from "./replay.ts";
-import { setAsideWithin } from "./set-aside.ts";
+import { setAsideIn } from "./set-aside.ts";
 
 const reasons: Readonly<Record<Loss, string>> = {
   givenUp: "it was given up, and may still take effect",
@@ -42,10 +42,11 @@ export async function noteLoss(
  */
 export function withLeftovers(
   message: string,
-  { calls, undos, order, scopes }: Replay,
+  replay: Replay,
   ends: Iterable<RunSignal>,
   request: keyof typeof remedies,
 ): string | undefined {
+  const { calls, undos } = replay;
   const owed = undos.owed.map(({ of, failure }) =>
     itemText(callText(of), failure === message ? undefined : failure),
   );
@@ -53,7 +54,7 @@ export function withLeftovers(
     calls.open.has(key) ? [] : itemText(callText(callOfKey(key)), reasons[loss]),
   );
   // A cancel takes such calls over, or notes their loss.
-  const setAside = (calls.root.isEnding ? [] : setAsideWithin(order, scopes.undone)).map((call) =>
+  const setAside = (calls.root.isEnding ? [] : setAsideIn(replay)).map((call) =>
     itemText(callText(call), "a retry has set it aside"),
   );
   const items = [...owed, ...setAside, ...lost, ...[...ends].flatMap(leftByChild)];

@@ -1,25 +1,56 @@
-/** Finds the finished calls that a scope or rollback could not undo, since no code has made them again. */
+/** Finds the calls that a scope or rollback could not undo, since no code has made them again. */
 import { must } from "../../../base/assert.ts";
-import type { HistoryOrder } from "../../../protocol/history-order.ts";
-import { type CallEvent, keyOfCall } from "../../../protocol/workflow-history.ts";
+import {
+  type CallEvent,
+  type HistoryEvent,
+  callOfKey,
+  keyOfCall,
+  undoOfCall,
+} from "../../../protocol/workflow-history.ts";
+import type { Replay } from "./replay.ts";
 
-/** `undoneScopes` has the keys of scopes, and `undefined` for the run. */
-export function setAsideWithin(
-  { events, kept }: HistoryOrder,
-  undoneScopes: ReadonlySet<string | undefined>,
-): CallEvent[] {
-  if (kept.size === 0) return [];
-  const scopes = events.filter((event) => "type" in event).filter(({ type }) => type === "scope");
+export function setAsideIn({ order, scopes, calls, wasRetried }: Replay): CallEvent[] {
+  const { events, kept } = order;
+  if (!wasRetried || scopes.undone.size === 0) return [];
+  const ofScopes = events.filter((event) => "type" in event).filter(({ type }) => type === "scope");
   const outerOf = new Map<string | undefined, string | undefined>(
-    scopes.map((event) => [keyOfCall(event), event.scope]),
+    ofScopes.map((event) => [keyOfCall(event), event.scope]),
   );
+  // The key of the run is `undefined`.
   const isWithin = ({ scope }: CallEvent): boolean => {
     const path = new Set([scope]);
     for (const key of path) path.add(outerOf.get(key));
-    return [...path].some((key) => undoneScopes.has(key));
+    return [...path].some((key) => scopes.undone.has(key));
   };
-  return [...kept.keys()]
+  const finished = [...kept.keys()]
     .map((place) => must(events[place]))
     .filter((event) => event.event === "done")
-    .filter((event) => event.hasUndo && isWithin(event));
+    .filter(({ hasUndo }) => hasUndo);
+  const unfinished = unreached(events).filter((event) => !calls.hasMade(event));
+  return [...finished, ...unfinished].filter(isWithin);
+}
+
+/**
+ * The last events of the calls that may have acted and have an undo, and that a retry has repeated
+ * with their keys, if neither they nor their undos have a record since.
+ */
+function unreached(events: readonly HistoryEvent[]): CallEvent[] {
+  const latest = new Map<string, CallEvent>();
+  /** By the key of the undo. */
+  const owed = new Map<string, CallEvent>();
+  const undoKeyOf = (key: string): string =>
+    key.startsWith("undo ") ? key : keyOfCall(undoOfCall(callOfKey(key)));
+  for (const event of events) {
+    if ("type" in event) {
+      latest.set(keyOfCall(event), event);
+      owed.delete(undoKeyOf(keyOfCall(event)));
+    }
+    if (event.event !== "rewind" && event.event !== "renew") continue;
+    for (const key of event.lostUndos ?? []) {
+      const last = latest.get(key);
+      if (last !== undefined) owed.set(undoKeyOf(key), last);
+    }
+    for (const key of event.renews) owed.delete(undoKeyOf(key));
+  }
+  return [...owed.values()];
 }

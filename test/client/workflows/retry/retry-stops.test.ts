@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { bankWorkshop } from "../bank.ts";
+import { failing } from "../workshop.ts";
 
 for (const request of [{}, { only: ["pay ann"] }])
   test(`get shows a dropped wait as waiting again after retry(${JSON.stringify(request)})`, async () => {
@@ -46,4 +47,36 @@ for (const [next, refunded, lostUndos] of [
       [run.state, w.bank.refunded, run.lostUndos],
       ["cancelled", refunded, lostUndos],
     );
+  });
+
+for (const isCaught of [false, true])
+  test(`a scope ${isCaught ? "whose error is caught reports" : "names"} a repeated call that may have acted, and that the code no longer makes`, async () => {
+    await using w = await bankWorkshop();
+    let card: () => unknown = failing("declined");
+    w.bank.losing.add("ann");
+    await w.deploy(async (run) => {
+      const order = run.scope("order", async (ctx) => {
+        await ctx.step("card", card, { attempts: 1 }).catch(() =>
+          ctx
+            .step("debit", ({ key }) => w.bank.transfer("ann", key), {
+              attempts: 1,
+              undoUnfinished: true,
+              undo: () => w.bank.refunded.push("ann"),
+            })
+            .catch(String),
+        );
+        throw new Error(String(await ctx.waitFor("problem")));
+      });
+      await (isCaught ? order.catch(String) : order);
+    });
+    await w.start();
+    card = () => {};
+    await w.runs.retry("r", { only: ["card", "debit"] });
+    await w.runs.signal("r", "problem", "sold out");
+    const { error } = await w.after("1s");
+    const text = isCaught ? w.errors.at(-1) : error?.message;
+    assert.match(String(text), /not undone: step "debit" \(a retry has set it aside\)/);
+    if (isCaught) return;
+    await w.runs.cancel("r");
+    assert.deepEqual([(await w.after("1s")).error, w.bank.refunded], [undefined, ["ann"]]);
   });
