@@ -122,8 +122,7 @@ export class DeliveryEnd {
     if (next === "done" && turns.seen === 0) this.#warnOfDroppedSignals();
     if (next === "restart") this.#warnOfDroppedUndos();
     this.#reportAbandoned();
-    const { scopes, undos } = replay;
-    if (scopes.isUsed && undos.owed.length + setAsideIn(replay).length > 0) this.#reportOwedUndos();
+    this.#reportOwedUndos();
     return true;
   }
 
@@ -280,11 +279,16 @@ export class DeliveryEnd {
       : undefined;
   }
 
-  /** The code has caught the error of an undo, and a run that has not failed has no error. */
+  /** The code has caught the error of an undo, or a retry has set calls aside. The run has no error. */
   #reportOwedUndos(): void {
-    const { host, id } = this.#parts;
-    const text = this.#withLeftovers("the run has gone on after an incomplete stop", "manual");
-    host.report(new Error(text), id);
+    const { host, id, replay, turns } = this.#parts;
+    const isIncomplete = replay.scopes.isUsed && replay.undos.owed.length > 0;
+    if (!isIncomplete && setAsideIn(replay, true).length === 0) return;
+    const cause = isIncomplete ? "has gone on after an incomplete stop" : "has ended after a retry";
+    host.report(
+      new Error(withLeftovers(`the run ${cause}`, replay, turns.ends.values(), "manual")),
+      id,
+    );
   }
 
   #reportAbandoned(): void {

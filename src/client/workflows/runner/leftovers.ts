@@ -54,8 +54,8 @@ export function withLeftovers(
     calls.open.has(key) ? [] : itemText(callText(callOfKey(key)), reasons[loss]),
   );
   // A cancel takes such calls over, or notes their loss.
-  const setAside = (calls.root.isEnding ? [] : setAsideIn(replay)).map((call) =>
-    itemText(callText(call), "a retry has set it aside"),
+  const setAside = (calls.root.isEnding ? [] : setAsideIn(replay, request === "manual")).map(
+    (call) => itemText(callText(call), "a retry has set it aside"),
   );
   const items = [...owed, ...setAside, ...lost, ...[...ends].flatMap(leftByChild)];
   if (items.length === 0) return undefined;

@@ -1,4 +1,4 @@
-/** Finds the calls that a scope or rollback could not undo, since no code has made them again. */
+/** Finds the calls whose undos cannot run, since no code has made them again after a retry. */
 import { must } from "../../../base/assert.ts";
 import {
   type CallEvent,
@@ -9,9 +9,13 @@ import {
 } from "../../../protocol/workflow-history.ts";
 import type { Replay } from "./replay.ts";
 
-export function setAsideIn({ order, scopes, calls, wasRetried }: Replay): CallEvent[] {
+/** Until the run ends, only those count that a scope or rollback should have undone. */
+export function setAsideIn(
+  { order, scopes, calls, wasRetried }: Replay,
+  endsRun: boolean,
+): CallEvent[] {
   const { events, kept } = order;
-  if (!wasRetried || scopes.undone.size === 0) return [];
+  if (!wasRetried || (!endsRun && scopes.undone.size === 0)) return [];
   const ofScopes = events.filter((event) => "type" in event).filter(({ type }) => type === "scope");
   const outerOf = new Map<string | undefined, string | undefined>(
     ofScopes.map((event) => [keyOfCall(event), event.scope]),
@@ -27,7 +31,7 @@ export function setAsideIn({ order, scopes, calls, wasRetried }: Replay): CallEv
     .filter((event) => event.event === "done")
     .filter(({ hasUndo }) => hasUndo);
   const unfinished = unreached(events).filter((event) => !calls.hasMade(event));
-  return [...finished, ...unfinished].filter(isWithin);
+  return [...finished, ...unfinished].filter((call) => endsRun || isWithin(call));
 }
 
 /**

@@ -80,3 +80,19 @@ for (const isCaught of [false, true])
     await w.runs.cancel("r");
     assert.deepEqual([(await w.after("1s")).error, w.bank.refunded], [undefined, ["ann"]]);
   });
+
+test("a run that finishes reports a fallback that a retry has set aside", async () => {
+  await using w = await bankWorkshop();
+  let card: () => unknown = failing("declined");
+  await w.deploy(async (ctx) => {
+    await ctx.step("card", card, { attempts: 1 }).catch(() => w.bank.pay(ctx, "ann"));
+    await ctx.waitFor("go");
+  });
+  await w.start();
+  await w.after("1s");
+  card = () => {};
+  await w.runs.retry("r", { only: ["card"] });
+  await w.runs.signal("r", "go");
+  assert.deepEqual((await w.after("1s")).lostUndos, ["pay ann"]);
+  assert.match(String(w.errors.at(-1)), /not undone: step "pay ann" .* undo them yourself/);
+});
