@@ -130,18 +130,27 @@ export function planFrom(
   const stands = (call: GraphCall): boolean =>
     isParallel(call) &&
     !(states.isStopped(call) || isUndoneSince(graph, call, cut) || followsUndone(call));
+  const isInOtherItem = otherItemsThan(graph, target);
   const isKept = (call: GraphCall): boolean =>
     (hasEffect(call) || (call.type === "item" && call.lastRank < limit)) &&
     stands(call) &&
     !isInDoubt(call) &&
     hasKeepableEvents(graph, call) &&
     // A failed child has finished work, which a new run would do again.
-    (states.stateOf(call) !== "failed" || call.type === "child");
+    (states.stateOf(call) !== "failed" || call.type === "child" || isInOtherItem(call));
   const { repeated, kept } = split(affected, isKept);
   const call = repeated.find((each) => mayHaveActed(each) && isInDoubt(each) && stands(each));
   const namesake =
     call && (graph.sharesName(call) ? call : doubtful.find(({ causeRank }) => causeRank === limit));
-  const spared = failuresOfOtherItems(graph, target, new Set(affected));
+  const isAffected = new Set(affected);
+  // The failures that the worker has marked for a plain retry must come back as kept ones.
+  const spared = graph.calls.filter(
+    (each) =>
+      each.places.some((place) => graph.marked.has(place)) &&
+      !isAffected.has(each) &&
+      isInOtherItem(each) &&
+      hasKeepableEvents(graph, each),
+  );
   const plan = {
     mode: "from",
     cut,
@@ -258,22 +267,12 @@ function cutBefore(
   return refused === undefined ? cut : { obstacle: "undone", call: refused };
 }
 
-/** Going back within an item must not repeat what the worker has marked in the other items. */
-function failuresOfOtherItems(
-  graph: CallGraph,
-  target: GraphCall,
-  affected: ReadonlySet<GraphCall>,
-): GraphCall[] {
+/** Going back within an item must not repeat the failed calls of the other items. */
+function otherItemsThan(graph: CallGraph, target: GraphCall): (call: GraphCall) => boolean {
   const itemOf = ({ key }: GraphCall) => graph.maps.itemAt(key);
-  if (itemOf(target) === undefined) return [];
+  if (itemOf(target) === undefined) return () => false;
   const around = new Set([undefined, ...[target, ...graph.scopesOf(target)].map(itemOf)]);
-  return graph.calls.filter(
-    (call) =>
-      call.places.some((place) => graph.marked.has(place)) &&
-      !affected.has(call) &&
-      !around.has(itemOf(call)) &&
-      hasKeepableEvents(graph, call),
-  );
+  return (call) => !around.has(itemOf(call));
 }
 
 /** The rank before which these calls have given nothing to the code, and have stopped nothing. */

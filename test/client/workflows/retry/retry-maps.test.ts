@@ -234,3 +234,25 @@ test("a repeated item waits for the place that a later item's task still has", a
   const { state, error } = await w.after("1m");
   assert.deepEqual([state, error, w.ran], ["done", undefined, [0, "ship", 0]]);
 });
+
+test("going back in one item leaves a call of another alone that failed after the map", async () => {
+  await using w = await bankWorkshop();
+  const late = (person: number) => async () => {
+    w.ran.push(person);
+    await w.pause(1_000);
+    throw new Error("down");
+  };
+  await w.deploy((run) =>
+    run.map("pay", [0, 1], { concurrency: 2 }, (ctx, person) =>
+      Promise.all([
+        ctx.step("late", late(person), { attempts: 1 }),
+        ctx.step("early", failing("declined"), { attempts: 1 }),
+      ]),
+    ),
+  );
+  await w.start();
+  assert.equal((await w.after("1m")).state, "failed");
+  await w.runs.retry("r", { from: "pay/0" });
+  await w.after("1m");
+  assert.deepEqual(w.ran, [0, 1, 0]);
+});
