@@ -120,7 +120,10 @@ export class RunCancels {
     const open = run.state === "failed" ? this.#wakes.revive(run, moment) : run;
     // A cancel overrides going back.
     const kept = open.extension.awaitedCount === 0 ? open : extended(open, { awaitedCount: 0 });
-    const cancelled = { ...kept, cancelRequested: true };
+    const marked = this.#isFromOutside(run)
+      ? extended(kept, { isCancelledFromOutside: true })
+      : kept;
+    const cancelled = { ...marked, cancelRequested: true };
     // A limit must hold even if the workflow has no worker.
     const isUrgent =
       run.parent !== 0 ||
@@ -133,6 +136,14 @@ export class RunCancels {
     const requests = requestsOf(graces, moment);
     if (requests.length === 0) requests.push({ type: "cancel", name: "", atMs: moment.timestamp });
     return requests.reduce((each, request) => this.#wakes.send(each, request, moment), cancelled);
+  }
+
+  /** A parent stops its children by its worker, by its own cancel, or by going back. */
+  #isFromOutside({ parent: number, extension }: RunRow): boolean {
+    const parent = hasFeature(this.#tables, "exactRetry") && this.#tables.runs.get(number);
+    if (!parent || isFinished(parent) || parent.cancelRequested || extension.isAwaited)
+      return false;
+    return !extension.isReplaceable && sessionOf(this.#tables, parent).state !== "active";
   }
 
   /** Replaces the requests whose limits are later. Once the undos have begun, there are none. */

@@ -16,7 +16,7 @@
  *                      78      id, [extension], [f64 deadline]
  *     an extension      0  u8  flags (1 has gone back, 2 awaited; from feature level 4 on:
  *                              4 needs rules 3, 8 replaceable, 16 follows a cancel,
- *                              32 follows a timeout)
+ *                              32 follows a timeout, 64 cancelled from outside)
  *                       1  u8  place in its group     18  u32 children awaited before going back
  *                       2  f64 end of its delay       22  u32 place to go back to
  *                      10  f64 key of its events
@@ -75,6 +75,8 @@ export interface RunExtension {
   readonly followsCancel: boolean;
   /** That run had timed out. */
   readonly followsTimeout: boolean;
+  /** It is a child, and its cancel is certainly not part of a stop of its parent. */
+  readonly isCancelledFromOutside: boolean;
 }
 
 export const noExtension: RunExtension = {
@@ -89,6 +91,7 @@ export const noExtension: RunExtension = {
   isReplaceable: false,
   followsCancel: false,
   followsTimeout: false,
+  isCancelledFromOutside: false,
 };
 
 export interface RunRow {
@@ -379,7 +382,8 @@ function writeExtension(buffer: Buffer, at: number, extension: RunExtension): vo
     (extension.needsRules3 ? 4 : 0) |
     (extension.isReplaceable ? 8 : 0) |
     (extension.followsCancel ? 16 : 0) |
-    (extension.followsTimeout ? 32 : 0);
+    (extension.followsTimeout ? 32 : 0) |
+    (extension.isCancelledFromOutside ? 64 : 0);
   buffer[at + 1] = groupPlaces.indexOf(extension.groupPlace);
   buffer.writeDoubleLE(extension.delayEndsAtMs, at + 2);
   buffer.writeDoubleLE(extension.outputKey, at + 10);
@@ -400,6 +404,7 @@ function readExtension(buffer: Buffer, at: number): RunExtension {
     isReplaceable: (buffer.readUInt8(at) & 8) !== 0,
     followsCancel: (buffer.readUInt8(at) & 16) !== 0,
     followsTimeout: (buffer.readUInt8(at) & 32) !== 0,
+    isCancelledFromOutside: (buffer.readUInt8(at) & 64) !== 0,
   };
 }
 

@@ -52,7 +52,8 @@ export class RunCallStates {
   isStopped(call: GraphCall): boolean {
     if (call.child === undefined) return false;
     const child = this.childOf(call);
-    return call.isDropped || (child?.cancelRequested === true && !child.extension.isReplaceable);
+    if (call.isDropped || child?.cancelRequested !== true) return call.isDropped;
+    return !child.extension.isReplaceable && !child.extension.isCancelledFromOutside;
   }
 
   childOf({ child }: GraphCall): RunRow | undefined {

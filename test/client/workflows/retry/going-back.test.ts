@@ -110,6 +110,25 @@ suite("going back to a step", () => {
       assert.equal((await w.db.queue("q").count()).waiting, cancels ? 0 : 1);
     });
 
+  for (const when of ["before", "during"])
+    test(`a parallel child that an operator cancels ${when} going back does not start again`, async () => {
+      await using w = await workshop();
+      await w.deploy(async (ctx, input) => {
+        if (input === undefined)
+          return Promise.allSettled(["ann", "bob"].map((name) => ctx.child(name, "w", name)));
+        await ctx.step("pay", () => w.ran.push(input));
+        await ctx.step("hold", () => {}, { undo: () => w.pause(1_000) });
+        return ctx.waitFor("never");
+      });
+      const { steps = [] } = await w.start();
+      const cancelBob = () => w.runs.cancel(steps[1]?.child?.id ?? "");
+      if (when === "before") await cancelBob();
+      await w.runs.retry("r", { from: "ann" });
+      if (when === "during") await cancelBob();
+      await w.after("1m");
+      assert.deepEqual(w.ran, ["ann", "bob", "ann"]);
+    });
+
   test("a failed child resumes, unless its input has changed", async () => {
     await using w = await workshop();
     let price = -1;
