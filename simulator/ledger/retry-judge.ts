@@ -79,9 +79,17 @@ function judgePayments(evidence: Evidence, ledger: Ledger): void {
   const latest = new Map<string, Request>();
   for (const effect of [...ledger.effects.values()].toSorted((a, b) => a.at - b.at)) {
     const { item } = effect.order;
-    const first = latest.get(item);
+    const previous = latest.get(item);
     latest.set(item, effect);
-    if (first === undefined) continue;
+    if (previous === undefined) continue;
+    // A task that a finished child has left open may pay after the run that replaces the child.
+    const isLate = evidence.retries.some(
+      (retry) =>
+        retry.at < previous.at &&
+        replacesRunOf(retry, effect.order) &&
+        !replacesRunOf(retry, previous.order),
+    );
+    const first = isLate ? effect : previous;
     const retries = evidence.retries.filter(
       (retry) => retry.at < effect.at && (first.at < retry.at || replacesRunOf(retry, first.order)),
     );
