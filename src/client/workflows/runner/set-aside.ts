@@ -42,8 +42,6 @@ function unreached(events: readonly HistoryEvent[]): CallEvent[] {
   const latest = new Map<string, CallEvent>();
   /** By the key of the undo. */
   const owed = new Map<string, CallEvent>();
-  const undoKeyOf = (key: string): string =>
-    key.startsWith("undo ") ? key : keyOfCall(undoOfCall(callOfKey(key)));
   for (const event of events) {
     if ("type" in event) {
       latest.set(keyOfCall(event), event);
@@ -57,4 +55,9 @@ function unreached(events: readonly HistoryEvent[]): CallEvent[] {
     for (const key of event.renews) owed.delete(undoKeyOf(key));
   }
   return [...owed.values()];
+}
+
+/** The same for a call and for its undo. */
+function undoKeyOf(key: string): string {
+  return key.startsWith("undo ") ? key : keyOfCall(undoOfCall(callOfKey(key)));
 }
