@@ -76,12 +76,14 @@ export class WorkWatch {
 
 /** That purge frees keys, so it is not advised for a few done tasks beside a backlog that drains. */
 function mayNeedPurgeOfDone(stacks: readonly MachineStack[]): boolean {
-  const refusesResults = ({ pressure }: MachineStack): boolean =>
-    pressure.has("refusesResults") || pressure.has("diskRefusesResults");
   const excess = stacks
     .map(({ queues }) => queues.dashboard.taskCounts)
     .reduce((sum, { pinned, others }) => sum + pinned - others * pinnedMinRatio, 0);
   return excess >= 0 || stacks.some(refusesResults);
+}
+
+function refusesResults({ pressure }: MachineStack): boolean {
+  return pressure.has("refusesResults") || pressure.has("diskRefusesResults");
 }
 
 function kindText(kind: string): string {

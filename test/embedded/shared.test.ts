@@ -5,7 +5,7 @@
 import assert from "node:assert/strict";
 import * as fs from "node:fs";
 import { dirname, join } from "node:path";
-import { suite, test } from "node:test";
+import { suite, test, type TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { brotliDecompressSync } from "node:zlib";
 import { withLimits } from "../../simulator/cluster/small-limits.ts";
@@ -190,47 +190,44 @@ suite("a shared directory", () => {
     });
 });
 
-suite("a deploy that stops all processes of a shared directory", () => {
-  /** The owner closes under a running handler, whose worker then stops. Returns its errors. */
-  async function deploy(
-    folder: Folder,
-    beforeClose: () => void,
-    stopped?: Gate,
-  ): Promise<unknown[]> {
-    const owner = await folder.open();
-    const db = await folder.open();
-    const gate = new Gate();
-    const errors: unknown[] = [];
-    await db.queue("default").push("mail");
-    const onError = (error: unknown): void => void errors.push(error);
-    const worker = db.queue("default").work({ onError }, () => gate.opened);
-    await until(() => worker.inHand === 1);
-    beforeClose();
-    const closed = owner.close();
-    await until(() => !fs.existsSync(join(folder.path, "truba.sock")));
-    gate.open();
-    await worker.stop();
-    stopped?.open();
-    await Promise.all([db.close(), closed]);
-    return errors;
-  }
+/** The owner closes under a running handler, whose worker then stops. Returns its errors. */
+async function deploy(folder: Folder, beforeClose: () => void, stopped?: Gate): Promise<unknown[]> {
+  const owner = await folder.open();
+  const db = await folder.open();
+  const gate = new Gate();
+  const errors: unknown[] = [];
+  await db.queue("default").push("mail");
+  const onError = (error: unknown): void => void errors.push(error);
+  const worker = db.queue("default").work({ onError }, () => gate.opened);
+  await until(() => worker.inHand === 1);
+  beforeClose();
+  const closed = owner.close();
+  await until(() => !fs.existsSync(join(folder.path, "truba.sock")));
+  gate.open();
+  await worker.stop();
+  stopped?.open();
+  await Promise.all([db.close(), closed]);
+  return errors;
+}
 
+/** Makes the next start or stop of a node wait for `ready`. */
+function holdBack(t: TestContext, what: "start" | "stop", ready: () => Promise<unknown>): void {
+  const [target, method] = what === "start" ? [Node, "open"] : [Node.prototype, "stop"];
+  const real = Reflect.get(target, method) as (...given: unknown[]) => Promise<unknown>;
+  const late = async function (this: unknown, ...given: unknown[]) {
+    await ready();
+    return real.apply(this, given);
+  };
+  t.mock.method(target as never as Record<string, typeof real>, method, late, { times: 1 });
+}
+
+suite("a deploy that stops all processes of a shared directory", () => {
   const briefStops = { clientStopMaxMs: 1_600, closeGraceMs: 1 };
 
-  for (const [slow, target, method] of [
-    ["the old owner's stop", Node.prototype, "stop"],
-    ["the new owner's start", Node, "open"],
-  ] as const)
-    test(`repeats no work if ${slow} outlasts the wait for an absent node`, async (t) => {
+  for (const what of ["stop", "start"] as const)
+    test(`repeats no work if an owner's ${what} outlasts the wait for an absent node`, async (t) => {
       using folder = new Folder();
-      const slowDown = (): void => {
-        const real = target[method];
-        const late = async function (this: unknown, ...given: unknown[]) {
-          await sleep(2 * briefStops.clientStopMaxMs);
-          return real.apply(this, given);
-        };
-        t.mock.method(target, method, late, { times: 1 });
-      };
+      const slowDown = (): void => holdBack(t, what, () => sleep(2 * briefStops.clientStopMaxMs));
       assert.deepEqual(await withLimits(briefStops, () => deploy(folder, slowDown)), []);
       await using db = await folder.open();
       assert.deepEqual(await db.queue("default").count(), noTasks);
@@ -240,14 +237,7 @@ suite("a deploy that stops all processes of a shared directory", () => {
     using folder = new Folder();
     const limit = { ...briefStops, sharedTakeoverMaxMs: 600 };
     const reported = new Gate();
-    const { stop } = Node.prototype;
-    const hang = (): void => {
-      const late = async function (this: Node) {
-        await reported.opened;
-        return stop.call(this);
-      };
-      t.mock.method(Node.prototype, "stop", late, { times: 1 });
-    };
+    const hang = (): void => holdBack(t, "stop", () => reported.opened);
     const errors = await withLimits(limit, () => deploy(folder, hang, reported));
     assert.match(String(errors[0]), /has stopped before the node confirmed its work/);
   });

@@ -37,6 +37,16 @@ class Place extends ArchivePlace {
 const push = `await db.queue("default").push("one");`;
 const pushWords = ["QUEUE.PUSH", "default", "one"];
 
+/** Follows the advice of a refused start, and returns the recovered database. */
+async function recovered(place: Place) {
+  const { message } = await refusal(place.open());
+  const plan = await place.shell(must(/truba (recover .*)$/.exec(message)?.[1], message));
+  assert.doesNotMatch(plan.stdout, /lost a value/);
+  const done = await place.shell(must(/truba (recover .*-loss)$/m.exec(plan.stdout)?.[1]));
+  assert.match(done.stdout, /start it once with --archive-claim/);
+  return place.open({ archive: { url: place.url, claim: true } }, "data-recovered");
+}
+
 suite("programs with an archive", { skip: notBuilt }, () => {
   for (const shared of byRound({ short: [true], long: [false, true] }))
     test(`a script with shared: ${shared} exits without close, whether the store is up or down`, async () => {
@@ -101,16 +111,6 @@ suite("programs with an archive", { skip: notBuilt }, () => {
       assert.doesNotMatch(stdout + stderr, /archive\.state/);
     }
   });
-
-  /** Follows the advice of a refused start, and returns the recovered database. */
-  async function recovered(place: Place) {
-    const { message } = await refusal(place.open());
-    const plan = await place.shell(must(/truba (recover .*)$/.exec(message)?.[1], message));
-    assert.doesNotMatch(plan.stdout, /lost a value/);
-    const done = await place.shell(must(/truba (recover .*-loss)$/m.exec(plan.stdout)?.[1]));
-    assert.match(done.stdout, /start it once with --archive-claim/);
-    return place.open({ archive: { url: place.url, claim: true } }, "data-recovered");
-  }
 
   test("the advice for a lost log brings the archived writes back", async () => {
     using place = new Place();
