@@ -112,7 +112,7 @@ function reportOf(
     evidence.reports.some(
       (each) => each.id === id && each.message.includes(`${type} "${name}" (a retry has set it`),
     );
-  if (calls.slice(0, 1).some(isSetAside)) return "set aside";
+  if (calls.some(isSetAside)) return "set aside";
   const isNamed = ({ type, name }: CallId): boolean =>
     type === "child" && stop.error?.includes(`child "${name}" (`) === true;
   if (calls.slice(0, 1).some(isNamed)) return "a child that was not undone";

@@ -16,7 +16,7 @@ import type { DeliveredRun } from "../../../protocol/verbs/workflow-fields.ts";
 import type { HeldSession } from "../../sessions/held-session.ts";
 import { inStepSpan } from "../../traced-caller.ts";
 import { type AtomicCall, AtomicSteps, AtomicFailure, isAtomic } from "./atomic-step.ts";
-import { type Call, stopperOf } from "./call-tree.ts";
+import { type Call, stopperOf, type Scope } from "./call-tree.ts";
 import { callText } from "./calls.ts";
 import { DeliveryEnd, type DeliveryHost } from "./delivery-end.ts";
 import { type CallOutcome, HistoryWriter } from "./history-writer.ts";
@@ -243,8 +243,8 @@ export class RunDelivery {
 
   #followRetry(): void {
     if (this.#replay.rules < 3 && !this.#host.keeper.caller.supports("exactRetry")) return;
-    const advanceStops = async (): Promise<boolean> =>
-      this.#turns.cancelRequest === undefined && this.#stops.advance();
+    const advanceStop = async (scope: Scope): Promise<boolean> =>
+      this.#turns.cancelRequest === undefined && this.#stops.advanceScope(scope);
     this.#repeats = new Repeats({
       replay: this.#replay,
       retried: this.#memory.retried,
@@ -252,7 +252,7 @@ export class RunDelivery {
       history: this.#history,
       keys: this.#keys,
       report: (error, call) => this.#host.report(error, this.#run.id, call),
-      advanceStops,
+      advanceStop,
     });
   }
 

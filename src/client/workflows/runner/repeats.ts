@@ -13,7 +13,7 @@ import {
   keyOfCall,
   undoOfCall,
 } from "../../../protocol/workflow-history.ts";
-import { type Call, hasUndo, stopperOf } from "./call-tree.ts";
+import { type Call, hasUndo, type Scope, stopperOf } from "./call-tree.ts";
 import { callText } from "./calls.ts";
 import type { CallOutcome, HistoryWriter } from "./history-writer.ts";
 import type { PastCall, PastCalls } from "./past-calls.ts";
@@ -30,8 +30,8 @@ interface RepeatsParts {
   readonly history: HistoryWriter;
   readonly keys: RunKeys;
   readonly report: (error: unknown, call: CallName) => void;
-  /** Works on the scopes that end. Returns whether anything has changed. */
-  advanceStops(): Promise<boolean>;
+  /** Works on the stop of a scope. Returns whether anything has changed. */
+  advanceStop(scope: Scope): Promise<boolean>;
 }
 
 /** A sleep's deadline and its record read the clock one after the other. */
@@ -180,8 +180,9 @@ export class Repeats {
         must(this.#past.byKey.get(call.key)).cause = call.cause;
         await replay.reuse(place);
       } else if (note.places.length > 0) break;
-      // The scope ended before the later events, so its stop goes first if it can.
-      else if (await this.#parts.advanceStops()) return true;
+      // The scope ended before the later events, so its stop goes first if it can. Other
+      // scopes must wait, since their calls may still have kept results.
+      else if (await this.#parts.advanceStop(call.inner)) return true;
       else passed.add(call);
     }
     if (note.places.length > 0) await history.addOfRun({ event: "reuse", ...note });

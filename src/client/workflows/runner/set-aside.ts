@@ -11,7 +11,7 @@ import type { Replay } from "./replay.ts";
 
 /** Until the run ends, only those count that a scope or rollback should have undone. */
 export function setAsideIn(
-  { order, scopes, calls, wasRetried }: Replay,
+  { order, scopes, calls, undos, wasRetried }: Replay,
   endsRun: boolean,
 ): CallEvent[] {
   const { events, kept } = order;
@@ -26,12 +26,21 @@ export function setAsideIn(
     for (const key of path) path.add(outerOf.get(key));
     return [...path].some((key) => scopes.undone.has(key));
   };
-  const finished = [...kept.keys()]
-    .map((place) => must(events[place]))
-    .filter((event) => event.event === "done")
-    .filter(({ hasUndo }) => hasUndo);
-  const unfinished = unreached(events).filter((event) => !calls.hasMade(event));
-  return [...finished, ...unfinished].filter((call) => endsRun || isWithin(call));
+  const lastKept = new Map(
+    [...kept.keys()]
+      .map((place) => must(events[place]))
+      .filter((event) => "type" in event)
+      .map((event) => [keyOfCall(event), event]),
+  );
+  // A child that is open or has failed may have finished steps.
+  const withUndo = [...lastKept.values()].filter(({ event, type, hasUndo }) =>
+    event === "done" ? hasUndo : type === "child",
+  );
+  const owned = new Set([...undos.stack, ...undos.owed].map(({ of }) => keyOfCall(of)));
+  const isLeft = (event: CallEvent): boolean =>
+    !calls.open.has(keyOfCall(event)) && !owned.has(keyOfCall(event));
+  const unfinished = unreached(events).filter(isLeft);
+  return [...withUndo, ...unfinished].filter((call) => endsRun || isWithin(call));
 }
 
 /**
@@ -52,7 +61,7 @@ function unreached(events: readonly HistoryEvent[]): CallEvent[] {
       const last = latest.get(key);
       if (last !== undefined) owed.set(undoKeyOf(key), last);
     }
-    for (const key of event.renews) owed.delete(undoKeyOf(key));
+    for (const key of event.renews) if (!key.startsWith("undo ")) owed.delete(undoKeyOf(key));
   }
   return [...owed.values()];
 }

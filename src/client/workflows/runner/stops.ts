@@ -99,6 +99,11 @@ export class Stops {
     return (this.#childUndos ??= new ChildUndos(this.#parts)).advance();
   }
 
+  /** Works on the stop of this scope alone. Returns whether anything has changed. */
+  async advanceScope(scope: Scope): Promise<boolean> {
+    return !this.#parts.replay.end?.isAbrupt && this.#stop(scope);
+  }
+
   async #stop(scope: Scope): Promise<boolean> {
     const { replay, history } = this.#parts;
     const calls = replay.scopes.endedBy(scope);

@@ -96,3 +96,66 @@ test("a run that finishes reports a fallback that a retry has set aside", async 
   assert.deepEqual((await w.after("1s")).lostUndos, ["pay ann"]);
   assert.match(String(w.errors.at(-1)), /not undone: step "pay ann" .* undo them yourself/);
 });
+
+test("the stop of one scope does not cancel the finished task that only has kept in another", async () => {
+  await using w = await bankWorkshop();
+  const order = ["bob", "di", "ann", "cy"];
+  await w.db.queue("q").create();
+  w.db.queue("q").work({ concurrency: 4, onError() {} }, async ({ value }) => {
+    await w.pause(2_000 + 100 * order.indexOf(String(value)));
+    w.ran.push(String(value));
+  });
+  await w.deploy(async (run) => {
+    await run.step("load", () => {});
+    await Promise.all(
+      order
+        .toSorted()
+        .map((name) =>
+          run.scope(name, { timeout: "1s" }, (ctx) => ctx.task(`pay ${name}`, "q", name)),
+        ),
+    );
+  });
+  await w.start();
+  await w.after("1m");
+  for (const request of [{ only: ["load"] }, {}]) {
+    await w.runs.retry("r", request);
+    await w.after("1m");
+  }
+  assert.deepEqual(w.ran, order);
+});
+
+test("a run that ends reports a child whose undo had failed before it went back", async () => {
+  await using w = await bankWorkshop();
+  let hasChild = true;
+  await w.deploy(async (run, input) => {
+    if (input === "child") {
+      await run.step("pay", () => {}, { attempts: 1, undo: failing("no refund") });
+      return run.waitFor("never");
+    }
+    if (await run.step("load", () => hasChild))
+      await run.scope("s", { timeout: "1s" }, (ctx) => ctx.child("c", "w", "child"));
+  });
+  await w.start();
+  await w.after("1m");
+  hasChild = false;
+  await w.runs.retry("r", { from: "load" });
+  assert.equal((await w.after("1m")).state, "done");
+  assert.match(String(w.errors.at(-1)), /ended after a retry; not undone: child "c"/);
+});
+
+test("a run that ends reports a failed child that only has set aside", async () => {
+  await using w = await bankWorkshop();
+  let name = "ann";
+  await w.deploy(async (ctx, input) => {
+    if (input === "ann") await w.bank.pay(ctx, "ann").then(failing("no address"));
+    if (input !== undefined) return;
+    const loaded = await ctx.step("load", () => name);
+    await ctx.child(loaded, "w", loaded);
+  });
+  await w.start();
+  await w.after("1m");
+  name = "bob";
+  await w.runs.retry("r", { only: ["load"] });
+  assert.equal((await w.after("1m")).state, "done");
+  assert.match(String(w.errors.at(-1)), /ended after a retry; not undone: child "ann"/);
+});
