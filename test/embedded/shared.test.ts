@@ -212,13 +212,17 @@ async function deploy(folder: Folder, beforeClose: () => void, stopped?: Gate): 
 
 /** Makes the next start or stop of a node wait for `ready`. */
 function holdBack(t: TestContext, what: "start" | "stop", ready: () => Promise<unknown>): void {
-  const [target, method] = what === "start" ? [Node, "open"] : [Node.prototype, "stop"];
-  const real = Reflect.get(target, method) as (...given: unknown[]) => Promise<unknown>;
+  const method = what === "start" ? "open" : "stop";
+  const target = (what === "start" ? Node : Node.prototype) as unknown as Record<
+    typeof method,
+    (...given: unknown[]) => Promise<unknown>
+  >;
+  const real = target[method];
   const late = async function (this: unknown, ...given: unknown[]) {
     await ready();
     return real.apply(this, given);
   };
-  t.mock.method(target as never as Record<string, typeof real>, method, late, { times: 1 });
+  t.mock.method(target, method, late, { times: 1 });
 }
 
 suite("a deploy that stops all processes of a shared directory", () => {
