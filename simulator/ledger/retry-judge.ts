@@ -173,8 +173,12 @@ function asksFor(evidence: Evidence, retry: Retry, order: Order): boolean {
     (step) => step.state !== "skipped" && isNamed(step),
   );
   if (from === undefined) return calls.some(isNamed) && repeatsFinished(retry);
-  // After an earlier `only`, the times in `get` no longer give the order of the calls.
-  const isReordered = evidence.retries.some((each) => each.at < retry.at && each.only);
+  // The times in `get` no longer give the order after `only`, or for a call that `from` has kept.
+  const wasKept = (entry: RetriedCall): boolean =>
+    entry.effect === "keepOrSetAside" && calls.some((call) => isSameCall(call, entry));
+  const isReordered = evidence.retries.some(
+    (each) => each.at < retry.at && (each.only !== undefined || each.listed.some(wasKept)),
+  );
   if (calls.some(isNamed) || isReordered || !retry.hasExactTimes) return true;
   const startedAtMs = stepOf(before, calls.at(-1) ?? order.call)?.startedAtMs ?? Infinity;
   // Going back also does the undone work again, and so whatever has followed it.

@@ -1,5 +1,6 @@
 /** Finds the calls whose undos cannot run, since no code has made them again after a retry. */
 import { must } from "../../../base/assert.ts";
+import type { HistoryOrder } from "../../../protocol/history-order.ts";
 import {
   type CallEvent,
   type HistoryEvent,
@@ -26,21 +27,19 @@ export function setAsideIn(
     for (const key of path) path.add(outerOf.get(key));
     return [...path].some((key) => scopes.undone.has(key));
   };
-  const lastKept = new Map(
-    [...kept.keys()]
-      .map((place) => must(events[place]))
-      .filter((event) => "type" in event)
-      .map((event) => [keyOfCall(event), event]),
-  );
-  // A child that is open or has failed may have finished steps.
-  const withUndo = [...lastKept.values()].filter(({ event, type, hasUndo }) =>
-    event === "done" ? hasUndo : type === "child",
-  );
+  const finished = [...kept.keys()]
+    .map((place) => must(events[place]))
+    .filter((event) => event.event === "done")
+    .filter(({ hasUndo }) => hasUndo);
   const owned = new Set([...undos.stack, ...undos.owed].map(({ of }) => keyOfCall(of)));
   const isLeft = (event: CallEvent): boolean =>
     !calls.open.has(keyOfCall(event)) && !owned.has(keyOfCall(event));
-  const unfinished = unreached(events).filter(isLeft);
-  return [...withUndo, ...unfinished].filter((call) => endsRun || isWithin(call));
+  const unfinished = new Map(
+    [...unreached(events), ...skippedChildren(order)].map((event) => [keyOfCall(event), event]),
+  );
+  return [...finished, ...[...unfinished.values()].filter(isLeft)].filter(
+    (call) => endsRun || isWithin(call),
+  );
 }
 
 /**
@@ -64,6 +63,18 @@ function unreached(events: readonly HistoryEvent[]): CallEvent[] {
     for (const key of event.renews) if (!key.startsWith("undo ")) owed.delete(undoKeyOf(key));
   }
   return [...owed.values()];
+}
+
+/** The starts of open and failed children, which may have finished steps, that replays skip. */
+function skippedChildren({ events, applied }: HistoryOrder): CallEvent[] {
+  const starts = new Map<string, CallEvent>();
+  for (const [place, event] of events.entries()) {
+    if (event.event === "rewind") for (const key of event.renews) starts.delete(key);
+    if (!("type" in event) || event.type !== "child") continue;
+    if (event.event === "begun" && !applied.has(place)) starts.set(keyOfCall(event), event);
+    else if (event.event !== "error") starts.delete(keyOfCall(event));
+  }
+  return [...starts.values()];
 }
 
 /** The same for a call and for its undo. */

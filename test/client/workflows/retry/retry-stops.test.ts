@@ -143,19 +143,25 @@ test("a run that ends reports a child whose undo had failed before it went back"
   assert.match(String(w.errors.at(-1)), /ended after a retry; not undone: child "c"/);
 });
 
-test("a run that ends reports a failed child that only has set aside", async () => {
-  await using w = await bankWorkshop();
-  let name = "ann";
-  await w.deploy(async (ctx, input) => {
-    if (input === "ann") await w.bank.pay(ctx, "ann").then(failing("no address"));
-    if (input !== undefined) return;
-    const loaded = await ctx.step("load", () => name);
-    await ctx.child(loaded, "w", loaded);
+for (const isRetriedAgain of [false, true])
+  test(`a run that ends reports a failed child that only has set aside${isRetriedAgain ? " before a plain retry" : ""}`, async () => {
+    await using w = await bankWorkshop();
+    let name = "ann";
+    let mail: () => unknown = failing("down");
+    await w.deploy(async (ctx, input) => {
+      if (input === "ann") await w.bank.pay(ctx, "ann").then(failing("no address"));
+      if (input !== undefined) return;
+      const loaded = await ctx.step("load", () => name);
+      await Promise.all([ctx.child(loaded, "w", loaded), ctx.step("mail", mail, { attempts: 1 })]);
+    });
+    await w.start();
+    await w.after("1m");
+    name = "bob";
+    if (!isRetriedAgain) mail = () => {};
+    await w.runs.retry("r", { only: ["load", "mail"] });
+    await w.after("1m");
+    mail = () => {};
+    if (isRetriedAgain) await w.runs.retry("r");
+    assert.equal((await w.after("1m")).state, "done");
+    assert.match(String(w.errors.at(-1)), /ended after a retry; not undone: child "ann"/);
   });
-  await w.start();
-  await w.after("1m");
-  name = "bob";
-  await w.runs.retry("r", { only: ["load"] });
-  assert.equal((await w.after("1m")).state, "done");
-  assert.match(String(w.errors.at(-1)), /ended after a retry; not undone: child "ann"/);
-});
