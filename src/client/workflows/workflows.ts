@@ -81,8 +81,8 @@ export interface CancelOptions extends WriteOptions {
 /** Options of `retry`. */
 export interface RetryOptions extends WriteOptions {
   /**
-   * Retries even if the run would fail again with unchanged code, or would start a cancelled or
-   * removed child anew. Default false.
+   * Retries even if the run would fail again with unchanged code, or would repeat the steps of a
+   * cancelled or removed child. Default false.
    */
   readonly force?: boolean;
   /**

@@ -10,7 +10,7 @@ import type { SessionLifecycle } from "../sessions/session-lifecycle.ts";
 import { RunQuestions } from "./questions/run-questions.ts";
 import { KeptHistories } from "./finished/kept-histories.ts";
 import type { RunName } from "./run-errors.ts";
-import { hasWorkToUndo } from "./retry/call-states.ts";
+import { hasWorkToUndo, mayLeaveEffects } from "./retry/call-states.ts";
 import type { RunRewinds } from "./retry/run-rewinds.ts";
 import { type RunRow, extended } from "./run-row.ts";
 import { type RunTables, findRun, hasFeature, nameOf, sessionOf } from "./run-tables.ts";
@@ -54,6 +54,7 @@ export class RunEnds {
     const run = this.questions.endRun(open, state, moment);
     if (state === "failed") notes.setError(run, outcome);
     else notes.setOutcome(run, outcome);
+    if (state === "cancelled") this.#noteLostWork(run, false);
     this.report(run, state, moment);
     events.report(workflows.nameOf(run.kind), state);
     if (state !== "cancelled") this.#tables.sessions.context.work.runs[state]++;
@@ -91,6 +92,7 @@ export class RunEnds {
     if (session === undefined) this.histories.remove(run);
     else {
       this.questions.endRun(run, "removed", moment);
+      this.#noteLostWork(run, session.state === "active");
       this.#sessionLife.remove(session);
       this.report(run, "removed", moment);
     }
@@ -155,6 +157,15 @@ export class RunEnds {
       outcome ?? (end === "cancelled" && run.extension.isReplaceable ? replacedChild : undefined);
     const report = { type: end, name: run.id, atMs: moment.timestamp, ...present({ data }) };
     this.#wakes.sendEnd(runs.get(run.parent), run.parentRestarts, report, moment);
+  }
+
+  /** A retry of the parent would start this child anew. `isRunning`: a step may lack its record. */
+  #noteLostWork(child: RunRow, isRunning: boolean): void {
+    const { runs } = this.#tables;
+    const parent = hasFeature(this.#tables, "exactRetry") && runs.get(child.parent);
+    if (!parent || isFinished(parent) || parent.extension.hasLostWork) return;
+    if (isRunning || mayLeaveEffects(this.#tables, child))
+      runs.put(extended(parent, { hasLostWork: true }));
   }
 
   /** Call it once the run's row is stored or removed. */

@@ -16,7 +16,8 @@
  *                      78      id, [extension], [f64 deadline]
  *     an extension      0  u8  flags (1 has gone back, 2 awaited; from feature level 4 on:
  *                              4 needs rules 3, 8 replaceable, 16 follows a cancel,
- *                              32 follows a timeout, 64 cancelled from outside)
+ *                              32 follows a timeout, 64 cancelled from outside,
+ *                              128 has lost work)
  *                       1  u8  place in its group     18  u32 children awaited before going back
  *                       2  f64 end of its delay       22  u32 place to go back to
  *                      10  f64 key of its events
@@ -77,6 +78,8 @@ export interface RunExtension {
   readonly followsTimeout: boolean;
   /** It is a child, and its cancel is certainly not part of a stop of its parent. */
   readonly isCancelledFromOutside: boolean;
+  /** One of its children was cancelled or removed with effects that are not undone. */
+  readonly hasLostWork: boolean;
 }
 
 export const noExtension: RunExtension = {
@@ -92,6 +95,7 @@ export const noExtension: RunExtension = {
   followsCancel: false,
   followsTimeout: false,
   isCancelledFromOutside: false,
+  hasLostWork: false,
 };
 
 export interface RunRow {
@@ -383,7 +387,8 @@ function writeExtension(buffer: Buffer, at: number, extension: RunExtension): vo
     (extension.isReplaceable ? 8 : 0) |
     (extension.followsCancel ? 16 : 0) |
     (extension.followsTimeout ? 32 : 0) |
-    (extension.isCancelledFromOutside ? 64 : 0);
+    (extension.isCancelledFromOutside ? 64 : 0) |
+    (extension.hasLostWork ? 128 : 0);
   buffer[at + 1] = groupPlaces.indexOf(extension.groupPlace);
   buffer.writeDoubleLE(extension.delayEndsAtMs, at + 2);
   buffer.writeDoubleLE(extension.outputKey, at + 10);
@@ -405,6 +410,7 @@ function readExtension(buffer: Buffer, at: number): RunExtension {
     followsCancel: (buffer.readUInt8(at) & 16) !== 0,
     followsTimeout: (buffer.readUInt8(at) & 32) !== 0,
     isCancelledFromOutside: (buffer.readUInt8(at) & 64) !== 0,
+    hasLostWork: (buffer.readUInt8(at) & 128) !== 0,
   };
 }
 

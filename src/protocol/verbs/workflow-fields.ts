@@ -302,7 +302,7 @@ export const step = {
 export const retryRequest = {
   ...named,
   force: flag(
-    "retry even if the run would fail again with unchanged code, or would start a cancelled or removed child anew",
+    "retry even if the run would fail again with unchanged code, or would repeat the steps of a cancelled or removed child",
   ).featureOption("retryCheck", "FORCE"),
   from: text(
     "run this call again, and all that were made after it ended, such as charge, charge#2 or step:charge",

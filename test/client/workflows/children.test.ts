@@ -61,14 +61,14 @@ describe("child workflows", () => {
     ["cancel", "RUNFAILED"],
     ["remove", "NORUN"],
   ] as const)
-    test(`ctx.child throws ${code} after a ${method} of the child, and a forced retry starts it again`, async () => {
+    test(`ctx.child throws ${code} after a ${method} of the child, and a retry starts it again`, async () => {
       await using w = await workshop();
       const kids = w.db.workflows("kid");
       kids.work((ctx) => ctx.sleep("1h"));
       await w.deploy((ctx) => ctx.child("kid", "kid"));
       await kids[method]((await w.start()).steps?.[0]?.child?.id ?? "");
       assert.equal((await w.after()).error?.code, code);
-      await w.runs.retry("r", { force: true });
+      await w.runs.retry("r");
       assert.equal((await w.after("1h")).state, "done");
     });
 

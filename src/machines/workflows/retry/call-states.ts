@@ -4,7 +4,7 @@
 import type { RunSignal } from "../../../protocol/verbs/workflow-fields.ts";
 import { isFinished, isFromUser, isOpenRun } from "../../../protocol/verbs/workflow-fields.ts";
 import { CallGraph, type GraphCall } from "./call-graph.ts";
-import { hasEffect, type RetryPlan } from "./retry-plan.ts";
+import { hasEffect, mayHaveActed, type RetryPlan } from "./retry-plan.ts";
 import { childOf, eventsOf } from "../run-calls.ts";
 import type { RunRow } from "../run-row.ts";
 import type { RunTables } from "../run-tables.ts";
@@ -60,8 +60,12 @@ export class RunCallStates {
     return child && childOf(this.#tables, this.run, child);
   }
 
-  /** Whether this child was removed or cancelled, so that repeating the call starts a new run. */
+  /**
+   * Whether this child was removed or cancelled, so that a new run could repeat its effects. The
+   * parent remembers only whether any such child had some.
+   */
   hasLostChild(call: GraphCall): boolean {
+    if (!this.run.extension.hasLostWork) return false;
     if (call.child === undefined || this.#succeeded.has(call.child.id)) return false;
     const child = this.childOf(call);
     return child === undefined || (child.state === "cancelled" && !child.extension.isReplaceable);
@@ -117,6 +121,20 @@ export function hasWorkToUndo(tables: RunTables, run: RunRow): boolean {
     }
   }
   return false;
+}
+
+/** Whether a run that still has its session may have had an effect that is not undone. */
+export function mayLeaveEffects(tables: RunTables, run: RunRow): boolean {
+  const { hasGoneBack, hasLostWork } = run.extension;
+  if (hasGoneBack || hasLostWork || run.restarts > 0) return true;
+  const states = RunCallStates.of(tables, run);
+  if (states === undefined) return true;
+  return [...states.graph.calls, ...states.graph.unreached.values()].some((call) => {
+    if (states.graph.undoOf(call)?.latest?.event === "done") return false;
+    if (call.type !== "child" || states.stateOf(call) === "done") return mayHaveActed(call);
+    // The effects of a cancelled or removed child are in `hasLostWork`.
+    return (states.childOf(call)?.state ?? "cancelled") !== "cancelled";
+  });
 }
 
 /** The name of the pending signal that ends this child or task. */

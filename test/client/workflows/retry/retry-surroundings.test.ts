@@ -192,8 +192,20 @@ suite("the surroundings of a retry", () => {
         assert.deepEqual([(await w.after("1m")).state, w.bank.paid], ["failed", ["ann", "ann"]]);
       });
 
+  test("a plain retry starts a cancelled child anew if all its steps were undone", async () => {
+    await using w = await bankWorkshop();
+    const children = w.db.workflows("c");
+    children.work((ctx) => w.bank.pay(ctx, "ann").then(() => ctx.sleep("1d")));
+    await w.deploy((ctx) => ctx.child("c", "c"));
+    await children.cancel((await w.start()).steps?.[0]?.child?.id ?? "");
+    assert.equal((await w.after("1m")).state, "failed");
+    await w.runs.retry("r");
+    assert.equal((await w.after("1m")).state, "waiting");
+  });
+
   test("the advice to repeat a removed child with only says that it needs force", async () => {
     await using w = await bankWorkshop();
+    w.db.workflows("other").work((ctx) => w.bank.pay(ctx, "ann").then(() => ctx.sleep("1d")));
     await w.deploy((ctx) => withAlert(ctx, ctx.child("c", "other")));
     await w.db.workflows("other").remove((await w.start()).steps?.[0]?.child?.id ?? "");
     await w.after();
