@@ -271,7 +271,7 @@ export class ProgramCode {
         person,
         prefix: `${nameOf(index)}/`,
         namesPerson: false,
-        held: [],
+        held: [] as Receipt[],
       };
       label = this.#labelOf(nameOf(index + 1));
       // A retry reopens items, whose calls then wait.
@@ -283,7 +283,8 @@ export class ProgramCode {
         throw error;
       } finally {
         openCount--;
-        place.held.push(...inner.held);
+        // A loser that calls `rollback` after its item has returned must not undo the winner.
+        place.held.push(...inner.held.splice(0));
       }
     };
 
