@@ -134,6 +134,7 @@ test("a run that ends reports a child whose undo had failed before it went back"
     }
     if (await run.step("load", () => hasChild))
       await run.scope("s", { timeout: "1s" }, (ctx) => ctx.child("c", "w", "child"));
+    return undefined;
   });
   await w.start();
   await w.after("1m");
