@@ -57,7 +57,10 @@ for (const way of ways) {
     });
 
     test("a delete warns of the signals that its holder has not read", async (t) => {
-      const { mock } = t.mock.method(console, "warn", () => {});
+      const warn = t.mock.fn((..._: unknown[]) => {});
+      // The databases on PostgreSQL have the silent logger.
+      for (const logger of [console, silentLogger]) t.mock.method(logger, "warn", warn);
+      const { mock } = warn;
       const orders = await kind();
       for (const reads of [true, false]) {
         const own = await orders.new("a");
@@ -67,7 +70,7 @@ for (const way of ways) {
         await own.delete();
         assert.equal(mock.callCount(), reads ? 0 : 1);
       }
-      assert.match(String(mock.calls[0]?.arguments[0]), /drops signals .* session\.signals/);
+      assert.match(String(mock.calls[0]?.arguments), /drops signals .* session\.signals/);
     });
 
     test("a detached holder receives signals with the response to its next write", async () => {
