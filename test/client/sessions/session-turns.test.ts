@@ -57,7 +57,7 @@ for (const way of ways) {
     });
 
     test("a delete warns of the signals that its holder has not read", async (t) => {
-      const warn = t.mock.fn((..._: unknown[]) => {});
+      const warn = t.mock.fn<(...given: unknown[]) => void>();
       // The databases on PostgreSQL have the silent logger.
       for (const logger of [console, silentLogger]) t.mock.method(logger, "warn", warn);
       const { mock } = warn;
