@@ -123,6 +123,11 @@ function judgeFailedItems(
   if (hasStopped(retry.before) || hasStopped(after) || (only?.length ?? 1) > 1) return;
   for (const item of map.items.filter(({ state }) => state === "failed")) {
     const call = { id, ...item };
+    // The node cannot tell the calls of an answer from those that ran beside it.
+    const hasAnswered = stepsOf(retry).some(
+      ({ type, name }) => type === "answer" && isWithin(name, item),
+    );
+    if (hasAnswered && parts.some(runsInParallel)) continue;
     // The operator may have repaired the item's child already.
     if (stepOf(after, call)?.state !== "failed") evidence.count("items that a retry has repaired");
     else if (!later.some(({ order }) => order.path.some((each) => isSameCall(each, call))))
@@ -157,6 +162,10 @@ function judgeConcurrency(evidence: Evidence, requests: readonly Request[]): voi
       if (new Set(items).size > part.concurrency && !isOfOperator)
         evidence.violate("a map exceeds its concurrency", `${items.join()} of ${map.id}`);
     }
+}
+
+function runsInParallel(part: Program): boolean {
+  return ["all", "allSettled", "race"].includes(part.is) || "join" in part;
 }
 
 function leavesCallsOpen(part: Program): boolean {

@@ -204,12 +204,13 @@ export function mayHaveActed(call: GraphCall): boolean {
 
 /**
  * A scope stands for the failed calls in it, and a map for those that have failed its items. An item
- * that has undone work since then needs `from`, and must not hold back the others.
+ * that has undone work or answered a question since then must not hold back the others. Its calls
+ * are named only if no others are left, so that the refusal gives the cause.
  */
 function namedBy(graph: CallGraph, states: CallStates, given: ReadonlySet<GraphCall>): GraphCall[] {
   const answerOn = dependentAnswers(graph);
-  const implied = graph.targets.filter((call) => {
-    if (states.stateOf(call) !== "failed" || answerOn(call) !== undefined) return false;
+  const failed = graph.targets.filter((call) => {
+    if (states.stateOf(call) !== "failed") return false;
     const path = [call, ...graph.scopesOf(call)];
     const end = path.findIndex((each) => given.has(each));
     const outerItem = graph.maps.itemOf(path[end]?.key ?? "");
@@ -221,6 +222,13 @@ function namedBy(graph: CallGraph, states: CallStates, given: ReadonlySet<GraphC
     );
   });
   const itemOf = ({ key }: GraphCall) => graph.maps.itemAt(key);
+  const unanswered = failed.filter((call) => answerOn(call) === undefined);
+  const hasWork = [...given, ...unanswered].some(
+    (call) => call.type !== "scope" || graph.timeoutOf(call) !== undefined,
+  );
+  const implied = hasWork
+    ? unanswered
+    : failed.filter((call) => answerOn(call) === undefined || itemOf(call) !== undefined);
   const undoRanks = new Map(
     graph.calls.filter(({ type }) => type === "undo").map((undo) => [itemOf(undo), undo.lastRank]),
   );

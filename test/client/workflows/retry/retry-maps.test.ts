@@ -256,3 +256,24 @@ test("going back in one item leaves a call of another alone that failed after th
   await w.after("1m");
   assert.deepEqual(w.ran, [0, 1, 0]);
 });
+
+test("a retry is refused, and not advised, if answers rest on all the failures of a map", async () => {
+  await using w = await payroll([0, 1]);
+  const item: Item = (ctx, person) =>
+    Promise.all([
+      ctx.sleep("5s").then(() => w.pay(ctx, person)),
+      person === 0 && ctx.answer("status", () => ctx.sleep("10s")),
+      person === 2 && ctx.sleep("20s"),
+    ]);
+  await w.deploy((ctx) => withAlert(ctx, w.map(ctx, item, [0, 1, 2])));
+  await w.start();
+  const asked = w.runs.ask("r", "status");
+  assert.equal((await w.after("1m")).state, "failed");
+  await asked;
+  w.bank.losing.clear();
+  w.ran.length = 0;
+  await w.runs.retry("r", { only: ["pay"] });
+  assert.deepEqual([(await w.after("1m")).state, w.ran], ["failed", [1]]);
+  for (const options of [{}, { only: ["pay"] }, { only: ["pay/p0"] }])
+    await assert.rejects(w.runs.retry("r", options), /past the question "pay\/p0\/status"/);
+});
