@@ -193,13 +193,15 @@ export class RunDelivery {
   }
 
   async #work(): Promise<void> {
-    if (this.#replay.deliveredCount < 0) await this.#replay.run(this.#memory.records);
+    if (this.#replay.deliveredCount < 0) {
+      await this.#replay.run(this.#memory.records);
+      if (this.#replay.wasRetried && this.#turns.cancelRequest === undefined)
+        await this.#replay.checkKeptNames();
+    }
     restoreAttemptCounts(this.#replay, this.#run.attempts);
     const { order, deliveredCount, wasRetried } = this.#replay;
     // An earlier delivery has dealt with the last event, if this worker has kept the run since.
     const last = this.#memory.hasNewRecords ? order.events.at(-1) : undefined;
-    if (last?.event === "rewind" && this.#turns.cancelRequest === undefined)
-      await this.#replay.checkKeptNames();
     if (last !== undefined && "slot" in last) await this.#atomics.expireLastReceipt(last);
     this.#followsFailure = order.events.at(-1)?.event === "failed";
     if (wasRetried) this.#followRetry();

@@ -231,21 +231,29 @@ export class Replay implements ContextHost {
   }
 
   /**
-   * Call it after {@link run}. Rejects with {@link Blocked} if `only` has just kept a call that the
-   * code seems to have renamed, since its work would be done again under the new name.
+   * Call it after {@link run}. Rejects with {@link Blocked} if the code no longer reaches a call that
+   * `only` has kept. A deploy may have renamed it, and its work would then be done again.
    */
   async checkKeptNames(): Promise<void> {
     const { events, kept } = this.order;
-    const last = events.at(-1);
-    if (last?.event !== "rewind" || last.isOnly === undefined) return;
-    const former = new Replay(this.parts);
-    await former.run(this.#records.slice(0, -1)).catch((error: unknown) => {
-      const { place, open } = former.calls;
-      const known = new Set(events.flatMap((event) => ("type" in event ? keyOfCall(event) : [])));
-      const isNew = (call: Call): boolean => !("deadline" in call) && !known.has(call.key);
-      if (!(error instanceof Blocked) || (kept.has(place) && [...open.values()].some(isNew)))
-        throw error;
-    });
+    if (kept.size === 0 || this.#isCancelled) return;
+    // Going back is the remedy for changed code.
+    const since = events.findLastIndex((each) => each.event === "rewind" && !each.isOnly);
+    const unchecked = new Set(kept.keys());
+    for (const [place, event] of events.entries()) {
+      if (event.event !== "rewind" || place <= since) continue;
+      const calls = (event.keeps ?? [])
+        .filter((at) => unchecked.delete(at))
+        .map((at) => must(events[at]))
+        .filter((each) => "type" in each)
+        .filter(({ type }) => ["step", "atomic", "child", "task"].includes(type));
+      if (calls.length === 0) continue;
+      const former = new Replay(this.parts);
+      await former.run(this.#records.slice(0, place + 1)).catch((error: unknown) => {
+        ignoreBlocked(error);
+        if (!calls.every((call) => former.calls.hasMade(call))) throw error;
+      });
+    }
   }
 
   async #give(event: HistoryEvent): Promise<void> {

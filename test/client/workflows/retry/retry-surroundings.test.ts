@@ -114,6 +114,48 @@ suite("the surroundings of a retry", () => {
     assert.deepEqual([(await w.after("1h")).state, w.bank.paid], ["done", [1, 2]]);
   });
 
+  test("a renamed kept call blocks the run also if the deploy has removed an earlier call", async () => {
+    await using w = await bankWorkshop();
+    w.bank.losing.add(1);
+    const former = async (ctx: WorkflowContext) => {
+      await w.bank.pay(ctx, 1).catch(() => ctx.sleep("1s"));
+      await w.bank.pay(ctx, 2, "fee");
+      await ctx.waitFor("go");
+    };
+    await w.deploy(former);
+    await w.start();
+    await w.after("1m");
+    w.bank.losing.clear();
+    await w.deploy((ctx) => w.bank.pay(ctx, 1).then(() => w.bank.pay(ctx, 2, "charge fee")));
+    await w.runs.retry("r", { only: ["pay 1"] });
+    assert.deepEqual([(await w.after("1m")).state, w.bank.paid], ["blocked", [1, 2]]);
+    await w.deploy(former);
+    await w.runs.signal("r", "go");
+    assert.deepEqual([(await w.after("1h")).state, w.bank.paid], ["done", [1, 2]]);
+  });
+
+  test("a deploy after the retry blocks the run if it renames a call that is still kept", async () => {
+    await using w = await bankWorkshop();
+    w.bank.losing.add(1);
+    const code = (name: string) => (ctx: WorkflowContext) =>
+      w.bank
+        .pay(ctx, 1)
+        .then(() => ctx.waitFor("go"))
+        .finally(() => w.bank.pay(ctx, 2, name));
+    await w.deploy(code("fee"));
+    await w.start();
+    await w.after("1m");
+    w.bank.losing.clear();
+    await w.runs.retry("r", { only: ["pay 1"] });
+    await w.after("1m");
+    await w.deploy(code("charge fee"));
+    await w.runs.signal("r", "go");
+    assert.deepEqual([(await w.after("1m")).state, w.bank.paid], ["blocked", [1, 2]]);
+    assert.equal((await w.runs.check(code("charge fee"))).length, 1);
+    await w.deploy(code("fee"));
+    assert.deepEqual([(await w.after("1h")).state, w.bank.paid], ["done", [1, 2]]);
+  });
+
   test("a cancel names the calls that are set aside and have lost their code", async () => {
     await using w = await bankWorkshop();
     w.bank.losing.add(1);
