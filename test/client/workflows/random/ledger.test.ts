@@ -55,6 +55,22 @@ const largerPrograms: Record<string, Program> = {
     ...map,
     body: { ...pay, fault: failing, attempts: 4, backoffMs: 2_000, usesUuid: true },
   },
+  "an item whose loser rolls back after the item has returned": {
+    is: "sequence",
+    of: [
+      {
+        ...map,
+        body: {
+          is: "race",
+          of: [
+            { is: "step", name: "win", undo: {} },
+            { is: "catch", body: { is: "sleep", duration: 30 }, handler: { is: "rollback" } },
+          ],
+        },
+      },
+      { is: "sleep", duration: 150 },
+    ],
+  },
   "an answer that hangs": { ...answer, body: { ...pay, fault: { how: "hangs", repairs: 0 } } },
   "a run that answers before and after a failure": {
     is: "sequence",
