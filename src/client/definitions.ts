@@ -76,8 +76,7 @@ export interface QueueOptions<
   readonly maxDeliveries?: number;
   /**
    * How often a task may lose its worker or lease without using up an attempt. The next loss makes
-   * it dead. Default: each
-   * counts towards `maxDeliveries`.
+   * it dead. Default: each counts towards `maxDeliveries`.
    */
   readonly maxLosses?: number;
   /**

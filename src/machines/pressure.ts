@@ -46,6 +46,11 @@ export class PressureMachine implements Machine {
     return this.flags !== 0 && (this.flags & pressureFlags[flag]) !== 0;
   }
 
+  /** Whether memory or disk refuses results. */
+  get isFullForResults(): boolean {
+    return this.has("refusesResults") || this.has("diskRefusesResults");
+  }
+
   apply(operation: OperationReader): Outcome {
     this.flags = operation.u8();
     if (this.flags === 0) this.#row.remove();

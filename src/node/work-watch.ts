@@ -58,7 +58,7 @@ export class WorkWatch {
     if (finishing.size > 0)
       warnings.set(
         "finishing",
-        `memory or disk has no room for results, or for atomic groups that acknowledge a task and add data; workers of ${listed(finishing)} that send those wait with their tasks, uncounted. Add capacity, or delete other data`,
+        `memory or disk has no capacity for results, or for atomic groups that acknowledge a task and add data; workers of ${listed(finishing)} that send those wait with their tasks, uncounted. Add capacity, or delete other data`,
       );
     if (held.size > 0)
       warnings.set(
@@ -79,11 +79,7 @@ function mayNeedPurgeOfDone(stacks: readonly MachineStack[]): boolean {
   const excess = stacks
     .map(({ queues }) => queues.dashboard.taskCounts)
     .reduce((sum, { pinned, others }) => sum + pinned - others * pinnedMinRatio, 0);
-  return excess >= 0 || stacks.some(refusesResults);
-}
-
-function refusesResults({ pressure }: MachineStack): boolean {
-  return pressure.has("refusesResults") || pressure.has("diskRefusesResults");
+  return excess >= 0 || stacks.some(({ pressure }) => pressure.isFullForResults);
 }
 
 function kindText(kind: string): string {

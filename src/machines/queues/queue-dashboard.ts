@@ -52,8 +52,7 @@ export class QueueDashboard {
 
   /** While results are refused: the queues with leased tasks, whose workers may wait for that. */
   get finishing(): string[] {
-    const { pressure } = this.#tables.context;
-    if (!pressure.has("refusesResults") && !pressure.has("diskRefusesResults")) return [];
+    if (!this.#tables.context.pressure.isFullForResults) return [];
     return this.#namesOf((queue) => queue.count(leased) > 0);
   }
 

@@ -65,7 +65,7 @@ export class Pacing {
 
   /** Whether even the sessions that have begun need credit. */
   get holdsAll(): boolean {
-    return this.#pressure.has("refusesResults") || this.#pressure.has("diskRefusesResults");
+    return this.#pressure.isFullForResults;
   }
 
   slots(): TableSlots {

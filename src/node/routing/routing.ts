@@ -1,6 +1,6 @@
 /**
- * Owns a node's routes, its links to hosts, and its role as a host (docs/inside/cluster.md#forwarding). In
- * a cluster that has never been spread, every route is local and nothing is forwarded.
+ * Owns a node's routes, its links to hosts, and its role as a host. In a cluster that has never
+ * been spread, every route is local and nothing is forwarded. See docs/inside/cluster.md#forwarding.
  */
 import { must } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
