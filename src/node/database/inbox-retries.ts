@@ -11,6 +11,7 @@ import type {
   InboxSettlement,
   RefusedRows,
 } from "../../log/database/inbox.ts";
+import { replacedName } from "./inbox-row.ts";
 
 /** The maximum number of targets probed per summary. Targets take turns. */
 const probesMaxCount = 100;
@@ -24,8 +25,8 @@ export class InboxRetries {
   #probeAtMs = new Map<string, number>();
   /** The number of rows that the next read requests for each target. */
   readonly #due = new Map<string, number>();
-  /** The target of each row that is being retried, by row number. */
-  readonly #trying = new Map<number, string>();
+  /** The rows that are being retried, by their numbers. */
+  readonly #trying = new Map<number, Pick<InboxRow, "target" | "options">>();
 
   constructor({ clock, logger }: { clock: Clock; logger: Logger }) {
     this.#clock = clock;
@@ -47,7 +48,7 @@ export class InboxRetries {
     }
     this.#probeAtMs = new Map(refused.map(({ target }) => [target, before.get(target) ?? 0]));
     // Rows that another node has claimed are never settled here.
-    for (const [number, target] of this.#trying)
+    for (const [number, { target }] of this.#trying)
       if (!this.#probeAtMs.has(target)) this.#trying.delete(number);
     const due = [...this.#probeAtMs].filter(([, atMs]) => atMs <= nowMs);
     for (const [target] of due.sort(([, a], [, b]) => a - b).slice(0, probesMaxCount)) {
@@ -64,9 +65,9 @@ export class InboxRetries {
 
   read(rows: readonly InboxRow[]): void {
     const nowMs = this.#clock.monotonicMs();
-    for (const { number, target, payload, wasRefused } of rows) {
+    for (const { number, target, options, payload, wasRefused } of rows) {
       if (!wasRefused) continue;
-      this.#trying.set(number, target);
+      this.#trying.set(number, { target, options });
       this.#probeAtMs.set(target, nowMs + (payload?.length ?? 0) / probeBytesPerMs);
     }
   }
@@ -75,10 +76,20 @@ export class InboxRetries {
     if (this.#trying.size === 0) return;
     for (const [number] of errors) this.#trying.delete(number);
     for (const number of numbers) {
-      const target = this.#trying.get(number);
-      if (target === undefined) continue;
+      const row = this.#trying.get(number);
+      if (row === undefined) continue;
+      const { target } = row;
+      this.#maybeWarnOfReplacement(row);
       this.#trying.delete(number);
       this.#due.set(target, Math.min((this.#due.get(target) ?? 0) + 2, limits.inboxReadMaxCount));
     }
+  }
+
+  /** A task does not store when its push was committed, so the queue cannot tell which is newer. */
+  #maybeWarnOfReplacement(row: Pick<InboxRow, "target" | "options">): void {
+    const replaced = replacedName(row);
+    if (replaced === undefined) return;
+    const text = `a rejected push to ${row.target} with the ${replaced} has now been accepted, and may have replaced a newer task; if you have pushed one since, push it again`;
+    this.#logger.warn({ target: row.target }, text);
   }
 }

@@ -26,7 +26,7 @@ import { detached } from "../../machines/owner.ts";
 import { isTimed } from "../../machines/workflows/workflow-bodies.ts";
 import { type PushFields, hasDedupRule, hasProfile, isLongKey } from "../../protocol/push-rules.ts";
 import { checked } from "../../protocol/verbs/request-check.ts";
-import type { AnyRequest } from "../../protocol/verbs/requests.ts";
+import type { AnyRequest, RequestOf } from "../../protocol/verbs/requests.ts";
 import { operationOf } from "../requests/request-operation.ts";
 
 const keyedVerb = "queue.pushkey";
@@ -94,6 +94,15 @@ export function operationOfPush(push: InboxPush): Operation {
     if (cause instanceof TrubaError) throw cause;
     throw new TrubaError("BADVALUE", `the row is malformed: ${errorText(cause)}`, { cause });
   }
+}
+
+/** Describes the key or dedup id whose task the push replaces, if it asks for that. */
+export function replacedName({ options }: Pick<InboxPush, "options">): string | undefined {
+  const { key, ifExists, dedup, dedupReplace } = Object(
+    JSON.parse(options),
+  ) as RequestOf<"queue.push">;
+  if (ifExists === "replace") return `key ${JSON.stringify(key)}`;
+  return dedupReplace === true ? `dedup id ${JSON.stringify(dedup)}` : undefined;
 }
 
 export function neededLevel({ verb }: InboxPush): number {

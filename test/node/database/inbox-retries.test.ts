@@ -23,7 +23,13 @@ function made() {
     /** Attempts `count` rows of the queue `jobs`. Returns the retries that follow. */
     attempt(count: number, { refusedCount = 0, bytes = 1, wasRefused = true } = {}) {
       const numbers = Array.from({ length: count }, (_, index) => index + 1);
-      const push = { id: "", verb: "", target: "jobs", options: "", payload: Buffer.alloc(bytes) };
+      const push = {
+        id: "",
+        verb: "",
+        target: "jobs",
+        options: "{}",
+        payload: Buffer.alloc(bytes),
+      };
       retries.read(numbers.map((number) => ({ ...push, number, wasRefused })));
       const errors = numbers.slice(0, refusedCount).map((number) => [number, "full"] as const);
       retries.settled({ log: 0, position: 1, numbers, errors, batch: undefined });

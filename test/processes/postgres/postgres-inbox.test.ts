@@ -463,6 +463,21 @@ suite("a push with tx", { skip: noPostgres, concurrency: 4 }, () => {
     assert.deepEqual(it.node.partitions[0]?.stack.inbox.positions(), []);
   });
 
+  test("a refused push that may have replaced a newer task is reported with its key", async () => {
+    await using it = await started();
+    const later = it.db.queue("later");
+    await committed(server, async (tx) => {
+      await later.push("plain", { tx, key: "a" });
+      await later.push("old", { tx, key: "b", ifExists: "replace" });
+    });
+    await untilRows(it.log, 2, "error IS NOT NULL");
+    await later.create();
+    await untilRows(it.log, 0);
+    const lines = it.said.filter((line) => line.includes("may have replaced a newer task"));
+    assert.equal(lines.length, 1);
+    assert.match(lines.join(), /push to later with the key "b"/);
+  });
+
   test("rows enter a full queue as it drains, skipping a row that can never fit", async () => {
     await using it = await started();
     const small = it.db.queue(queue("small", { maxSize: 5 }));
