@@ -365,7 +365,7 @@ export class GroupSession<In, Out = In> {
       ...one,
       done(response) {
         keeper.end(held, fate);
-        held.answered(response as object);
+        keeper.answered(held, response as object);
         return response;
       },
       undone(code, error) {

@@ -83,6 +83,7 @@ export class SessionCourier implements Courier<DeliveredSession> {
         records,
         signals: held.signals.map(jsonSignal),
       };
+      held.readSignalsCount = held.signals.length;
       // The creation time distinguishes the sessions of two databases that share a handler.
       const identity = [session, atMs, epoch, step];
       const event = { type: "session.due", identity, atMs, data, traceparent } as const;

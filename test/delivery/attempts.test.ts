@@ -192,6 +192,15 @@ suite("attempt counting for session responses over HTTP", () => {
     const at = (await here.jobs.get(id)).signals?.[0]?.at.toISOString();
     assert.deepEqual([data.attempt, data["signals"]], [1, [{ record: { text: "cancel" }, at }]]);
   });
+
+  test("a delete warns of a signal that has arrived during the last request", async () => {
+    await using here = await deliveryWorld();
+    const id = await here.jobs.start();
+    const request = await here.next();
+    await here.jobs.signal(id, "cancel");
+    request.answer({ delete: true });
+    await until(() => here.warnings.some((line) => line.includes("was deleted with signals")));
+  });
 });
 
 test("Q41: an HTTP handler gets a task's name, and its failure uses the task's back-off", async () => {

@@ -38,8 +38,8 @@ export class HeldSession implements SessionHandle {
   onFull: ((error: unknown, tries: number) => void) | undefined;
   /** The writes of its handler that have no response yet. */
   writesCount = 0;
-  /** How many of its {@link signals} the program has read. Unset for a workflow run. */
-  readSignalsCount: number | undefined;
+  /** How many of its {@link signals} the program has read. */
+  readSignalsCount = 0;
   #fate: SessionFate = "held";
   #lastHeartbeatMs: number;
   #lostBy: Error | undefined;

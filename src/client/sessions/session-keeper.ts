@@ -247,9 +247,13 @@ export class SessionKeeper {
   end(held: HeldSession, fate: "deleted" | "stored"): void {
     held.end(fate);
     this.#untrack(held);
-    if (fate === "stored" || held.signals.length <= (held.readSignalsCount ?? Infinity)) return;
-    held.readSignalsCount = held.signals.length;
-    const text = `deleting session ${held.session} drops signals that its holder has not read; check session.signals before a delete`;
+  }
+
+  /** Updates the session from the response to a write, which may have been in an atomic group. */
+  answered(held: HeldSession, response: object): void {
+    held.answered(response);
+    if (!("deleted" in response) || held.signals.length <= held.readSignalsCount) return;
+    const text = `session ${held.session} was deleted with signals that its holder has not read; they have had no effect`;
     this.caller.logger.warn({}, text);
   }
 
@@ -364,7 +368,7 @@ export class SessionKeeper {
     try {
       const response = await send();
       held.noteHeartbeat(this.caller.channel.serverNowMs());
-      held.answered(response);
+      this.answered(held, response);
       return response;
     } catch (error) {
       const isLast = fate === "deleted" || fate === "stored";

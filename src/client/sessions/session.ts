@@ -59,7 +59,6 @@ export class Session<In, Out = In> implements AsyncDisposable {
     this.#facts = facts;
     this.#records = facts.records;
     this.#placed = [...facts.records];
-    parts.held.readSignalsCount = 0;
     parts.held.onSignal = (signal) => this.#addSignal(signal);
     for (const signal of parts.held.signals) this.#addSignal(signal);
   }

@@ -34,8 +34,10 @@ export function sessionResponse(verb: SessionVerb, outcome: Outcome): object {
       const state = { status: hasLeft ? status : "active", dueAtMs, recordsCount, bytes } as const;
       return { ...state, ...present({ signals }) } satisfies ResponseOf<"session.turn">;
     }
-    case "session.delete":
-      return { deleted: true } satisfies ResponseOf<"session.delete">;
+    case "session.delete": {
+      const { signals } = sessionOutcome(outcome);
+      return { deleted: true, ...present({ signals }) } satisfies ResponseOf<"session.delete">;
+    }
     case "session.store":
     case "session.revive": {
       const { status, dueAtMs } = sessionOutcome(outcome);

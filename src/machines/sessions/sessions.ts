@@ -443,8 +443,12 @@ export class SessionMachine implements TimedMachine, Holder {
         return this.#life.append(session, rest(operation), moment);
       case operationCodes.sessionReplace:
         return this.#life.replace(session, rest(operation), moment);
-      case operationCodes.sessionDelete:
-        return this.#life.finish(session);
+      case operationCodes.sessionDelete: {
+        // The owner may not have received the last ones yet.
+        const signals = this.#tables.notes.signals(session);
+        const outcome = this.#life.finish(session);
+        return signals.length === 0 ? outcome : { ...outcome, signals };
+      }
       case operationCodes.sessionStore:
         return this.#life.store(session, operation.f64(), rest(operation).toString(), moment);
       case operationCodes.sessionReclaim:

@@ -182,7 +182,12 @@ export const sessionVerbs = defineVerbs(common, {
     traits: { partition: "session", effect: "settles", waits: false, traced: true, level: 1 },
     help: "Finish and delete a session, as its owner.",
     request: { session, epoch },
-    response: { deleted: flag("always true") as Field<true> },
+    response: {
+      deleted: flag("always true") as Field<true>,
+      signals: signals.with({
+        help: "signals with a record that were still pending; absent if there were none",
+      }),
+    },
     errors: ownerErrors,
   },
   "session.store": {

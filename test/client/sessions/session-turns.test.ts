@@ -70,7 +70,13 @@ for (const way of ways) {
         await own.delete();
         assert.equal(mock.callCount(), reads ? 0 : 1);
       }
-      assert.match(String(mock.calls[0]?.arguments), /drops signals .* session\.signals/);
+      assert.match(String(mock.calls[0]?.arguments), /was deleted with signals that/);
+      // A detached holder gets no notice, so only the response to its delete has the signal.
+      const late = await orders.new("a", { detached: true });
+      await orders.signal(late.id, "cancel".repeat(200));
+      await late.delete();
+      assert.equal(mock.callCount(), 2);
+      assert.deepEqual(pluck(late.signals, "record"), ["cancel".repeat(200)]);
     });
 
     test("a detached holder receives signals with the response to its next write", async () => {
