@@ -156,6 +156,31 @@ suite("the surroundings of a retry", () => {
     assert.deepEqual([(await w.after("1h")).state, w.bank.paid], ["done", [1, 2]]);
   });
 
+  test("a retry cannot take back the rollback that has rejected a question", async () => {
+    await using w = await bankWorkshop();
+    w.bank.losing.add(1);
+    await w.deploy((ctx) =>
+      Promise.all([
+        w.bank.pay(ctx, 1),
+        ctx.answer("buy", () =>
+          ctx.scope("offer", (inner) => inner.sleep("10s")).then(() => w.bank.pay(ctx, 2)),
+        ),
+      ]).catch((error: unknown) =>
+        withAlert(
+          ctx,
+          ctx.rollback().then(() => Promise.reject(error)),
+        ),
+      ),
+    );
+    await w.start();
+    const rejected = assert.rejects(w.runs.ask("r", "buy"), /cancelled by a rollback/);
+    assert.equal((await w.after("1m")).state, "failed");
+    await rejected;
+    w.bank.losing.clear();
+    await assert.rejects(w.runs.retry("r", { only: ["pay 1"] }), /past the question "buy"/);
+    await assert.rejects(w.runs.retry("r"), ({ message }: Error) => !message.includes("only ["));
+  });
+
   test("a cancel names the calls that are set aside and have lost their code", async () => {
     await using w = await bankWorkshop();
     w.bank.losing.add(1);
