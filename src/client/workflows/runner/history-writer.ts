@@ -95,13 +95,15 @@ export class HistoryWriter {
   entry(call: Call, { value, ...happened }: CallOutcome): Entry | undefined {
     const { type, name, occurrence, scope } = call;
     const atMs = this.#parts.turns.nowMs;
+    // The places of a scope include those of its stop, which has no cause.
+    const isFirst = type === "scope" ? call.begun === undefined : call.places.length === 0;
     const event: CallEvent = {
       type,
       name,
       occurrence,
       atMs,
       rules: 2,
-      ...(call.places.length === 0 && {
+      ...(isFirst && {
         cause: call.cause,
         ...(this.#parts.replay.values.wereReadAfter(call.cause) && { usesValues: true }),
       }),

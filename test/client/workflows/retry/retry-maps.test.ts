@@ -277,3 +277,18 @@ test("a retry is refused, and not advised, if answers rest on all the failures o
   for (const options of [{}, { only: ["pay"] }, { only: ["pay/p0"] }])
     await assert.rejects(w.runs.retry("r", options), /past the question "pay\/p0\/status"/);
 });
+
+test("going back to an item that has stopped a loser keeps the parallel calls", async () => {
+  await using w = await payroll([1]);
+  const slow = (ctx: WorkflowContext, name: string) =>
+    ctx.step(name, () => w.pause(5_000).then(() => void w.ran.push(name)));
+  const item: Item = (ctx, person) =>
+    Promise.race([
+      w.pay(ctx, person),
+      person === 1 ? slow(ctx, "bonus") : ctx.child("loser", "other"),
+    ]);
+  await w.fail((ctx) => Promise.all([w.map(ctx, item, [0, 1]), slow(ctx, "tax")]));
+  await w.runs.retry("r", { from: "pay/p0" });
+  await w.after("1m");
+  assert.deepEqual(w.ran, [0]);
+});
