@@ -365,7 +365,7 @@ export class GroupSession<In, Out = In> {
       ...one,
       done(response) {
         keeper.end(held, fate);
-        keeper.answered(held, response as object);
+        keeper.answered(held, response);
         return response;
       },
       undone(code, error) {

@@ -205,6 +205,8 @@ export type Loss = "givenUp" | "result" | "code";
 interface StopFacts {
   /** The keys of the children that have failed to undo their steps. Each gets an undo call. */
   readonly failedChildren?: readonly string[];
+  /** A stopped step may have acted, although it has no record. */
+  readonly hasUnrecorded?: true;
 }
 
 interface Renewal {

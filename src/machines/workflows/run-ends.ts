@@ -7,6 +7,7 @@ import { storedRefusal } from "../error-wording.ts";
 import type { Moment } from "../machine.ts";
 import type { Outcome } from "../outcome.ts";
 import type { SessionLifecycle } from "../sessions/session-lifecycle.ts";
+import { isUndelivered } from "../sessions/session-row.ts";
 import { RunQuestions } from "./questions/run-questions.ts";
 import { KeptHistories } from "./finished/kept-histories.ts";
 import type { RunName } from "./run-errors.ts";
@@ -92,7 +93,9 @@ export class RunEnds {
     if (session === undefined) this.histories.remove(run);
     else {
       this.questions.endRun(run, "removed", moment);
-      this.#noteLostWork(run, session.state === "active");
+      const mayHaveLostWorker =
+        session.repeats > 1 || (run.state === "running" && !isUndelivered(session));
+      this.#noteLostWork(run, session.state === "active" || mayHaveLostWorker);
       this.#sessionLife.remove(session);
       this.report(run, "removed", moment);
     }

@@ -58,6 +58,7 @@ export class RunDelivery {
   readonly #end: DeliveryEnd;
   /** The steps whose next or running attempt has a `started` event. */
   readonly #announced = new Set<Call>();
+  readonly #unrecorded = new Set<Call>();
   /** The history ends with a failure, and no step has started since. */
   #followsFailure = false;
   /** Set if the run has been retried. */
@@ -155,6 +156,7 @@ export class RunDelivery {
       tasks: this.#tasks,
       waits: this.#waits,
       due,
+      unrecorded: this.#unrecorded,
       maybeAdopt: async () => (await this.#repeats?.maybeAdopt()) ?? false,
       report,
     });
@@ -290,9 +292,10 @@ export class RunDelivery {
     // No record causes a write, but `get` must not name this step as one that a cancel waits for.
     if (happened === undefined && this.#steps.isWorking) this.#turns.isStale = true;
     if (ended.wasGivenUp) await this.#noteLoss(call, "givenUp");
-    if (happened === undefined) return;
+    if (happened === undefined) return void this.#unrecorded.add(call);
     const parts = { calls: this.#replay.calls, turns: this.#turns };
-    if (!wasAnnounced && maybeCountAttempt(parts, call, happened)) return;
+    if (!wasAnnounced && maybeCountAttempt(parts, call, happened))
+      return void this.#unrecorded.add(call);
     const commit = succeeds && output !== undefined ? { output: output.commit() } : undefined;
     if (unrecordable !== undefined) this.#replay.fail(unrecordable);
     // A step whose outcome cannot be recorded must not start again, even after the code has ended.

@@ -38,6 +38,8 @@ interface StopsParts {
   readonly waits: Waits;
   /** The work that could start now. */
   due(): readonly Call[];
+  /** The steps whose attempts have ended in this delivery without a record. */
+  readonly unrecorded: ReadonlySet<Call>;
   /** Opens the calls that a retry has set aside. False if there are none. */
   maybeAdopt(): Promise<boolean>;
   report(error: unknown, call: Call): void;
@@ -76,7 +78,10 @@ export class Stops {
     if ((await this.#parts.maybeAdopt()) || (await this.#maybeReopenChildren())) return true;
     assert(!this.#hasRunningStep(calls), "a cancel is recorded while one of its steps runs");
     this.#reportLostUndos(calls);
-    await history.addOfRun({ event: "cancel", ...this.#failedChildren(calls) }, request);
+    await history.addOfRun(
+      { event: "cancel", ...this.#failedChildren(calls), ...this.#unrecorded(calls) },
+      request,
+    );
     return true;
   }
 
@@ -123,6 +128,7 @@ export class Stops {
       event: "stop",
       dropped,
       ...this.#settling(calls),
+      ...this.#unrecorded(calls),
       ...present({ scope: scope.call?.key }),
       ...(this.#failedChildren(calls) ?? present({ error })),
     });
@@ -145,6 +151,17 @@ export class Stops {
     const failed = calls.filter((call) => this.#answers.get(call)?.state === "failed");
     if (failed.length === 0 || !this.#parts.caller.supports("runRules3")) return undefined;
     return { failedChildren: failed.map(({ key }) => key) };
+  }
+
+  /** A step that was open before this delivery may have lost its worker. */
+  #unrecorded(calls: readonly Call[]): { hasUnrecorded: true } | undefined {
+    const { replay, unrecorded } = this.#parts;
+    const mayHaveActed = (call: Call): boolean =>
+      call.type === "step" &&
+      call.places.length === 0 &&
+      !call.undoesUnfinished &&
+      (call.cause < replay.deliveredCount || unrecorded.has(call));
+    return calls.some(mayHaveActed) ? { hasUnrecorded: true } : undefined;
   }
 
   async #close(scope: Scope): Promise<boolean> {

@@ -128,7 +128,8 @@ export function mayLeaveEffects(tables: RunTables, run: RunRow): boolean {
   const { hasGoneBack, hasLostWork } = run.extension;
   if (hasGoneBack || hasLostWork || run.restarts > 0) return true;
   const states = RunCallStates.of(tables, run);
-  if (states === undefined) return true;
+  if (states === undefined || states.graph.events.some((event) => "hasUnrecorded" in event))
+    return true;
   return [...states.graph.calls, ...states.graph.unreached.values()].some((call) => {
     if (states.graph.undoOf(call)?.latest?.event === "done") return false;
     if (call.type !== "child" || states.stateOf(call) === "done") return mayHaveActed(call);

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { workflow, type WorkflowContext, type WorkflowFunction } from "../../../../src/index.ts";
 import { bankWorkshop, payrolls, people, withAlert } from "../bank.ts";
-import { failing } from "../workshop.ts";
+import { failing, hanging } from "../workshop.ts";
 
 suite("the surroundings of a retry", () => {
   test("a handled failure is not suggested because it has the message of the run's error", async () => {
@@ -258,6 +258,27 @@ suite("the surroundings of a retry", () => {
         await w.runs.retry("r", { force: true });
         assert.deepEqual([(await w.after("1m")).state, w.bank.paid], ["failed", ["ann", "ann"]]);
       });
+
+  for (const [method, losesWorker] of [
+    ["cancel", false],
+    ["cancel", true],
+    ["remove", true],
+  ] as const)
+    test(`a retry is refused after a ${method} of a child whose step has ${losesWorker ? "lost its worker" : "aborted"} without a record`, async () => {
+      await using w = await bankWorkshop();
+      const children = w.db.workflows("c");
+      const code: WorkflowFunction = (ctx) =>
+        ctx.step("pay", (step) => (w.bank.transfer("ann", step.key), hanging(step)));
+      const worker = children.work(code);
+      await w.deploy((ctx) => ctx.child("c", "c"));
+      const id = (await w.start()).steps?.[0]?.child?.id ?? "";
+      if (losesWorker) worker.close();
+      await w.after("1m");
+      await children[method](id);
+      children.work(code);
+      assert.deepEqual([(await w.after("1m")).state, w.bank.paid], ["failed", ["ann"]]);
+      await assert.rejects(w.runs.retry("r"), /would start the child .* anew/);
+    });
 
   test("a plain retry starts a cancelled child anew if all its steps were undone", async () => {
     await using w = await bankWorkshop();
