@@ -97,8 +97,9 @@ Create the lost queues and schedules again. ${kept} are kept.
 }
 
 function dryRunText(flags: RecoverFlags, isAlone: boolean): string {
+  const source = flags.with?.length ? "another backup" : "an archive or a backup";
   const advice = isAlone
-    ? "If you have an archive or a backup, even an old one, add it with --with: it supplies only what is missing."
+    ? `If you have ${source}, even an old one, add it with --with: it supplies only what is missing.`
     : `Writes missing from the sources above will be lost.
 If a majority of the old nodes can start again, start them instead: that loses nothing.
 Otherwise stop all old nodes, and add each other survivor's data directory or backup with --with.`;
