@@ -89,13 +89,13 @@ export class Evidence {
   }
 
   /** `only` matches a kept call by its name, which the code may since use for another item. */
-  mixUp({ call, text }: MixUp): void {
+  mixUp({ call, text }: MixUp, property = "an item gets another's result"): void {
     const isKept = ({ only, listed }: Retry): boolean =>
       only !== undefined &&
       listed.some((entry) => entry.effect === "keepOrSetAside" && isSameCall(entry, call));
     const sharesNames = partsOf(this.plan.program).some((part) => "sharesNames" in part);
     if (call.name.includes("#") || !sharesNames || !this.retries.some(isKept))
-      this.violate("an item gets another's result", text);
+      this.violate(property, text);
     else this.counts.set("programs in which only matched another item by name", 1);
   }
 

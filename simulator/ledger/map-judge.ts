@@ -19,8 +19,9 @@ export function judgeMaps(evidence: Evidence, { requests }: Ledger, runs: Snapsh
   for (const [index, retry] of evidence.retries.entries()) {
     const next = evidence.retries[index + 1];
     const later = requests.filter(({ at }) => retry.at < at && at < (next?.at ?? Infinity));
+    const caused = later.filter((request) => !wasOverdue(evidence, retry, request, requests));
     for (const map of mapsOf(evidence, retry)) {
-      judgeOtherItems(evidence, retry, map, later);
+      judgeOtherItems(evidence, retry, map, caused);
       judgeFailedItems(evidence, retry, map, { later, after: next?.before ?? runs });
     }
   }
@@ -65,6 +66,22 @@ function mapsOf(evidence: Evidence, retry: Retry): SeenMap[] {
     const items = scopes.filter((each) => each.name === `${name}/${nameInCode(each)}`);
     return { call: { id: retry.id, type: "scope", name }, part, step, items };
   });
+}
+
+/** Whether an earlier retry has asked for this repeat, but the run failed again before it began. */
+function wasOverdue(
+  { retries }: Evidence,
+  retry: Retry,
+  { key, order }: Request,
+  requests: readonly Request[],
+): boolean {
+  const last = requests.findLast((each) => each.key === key && each.at < retry.at);
+  return retries.some(
+    ({ at, listed }) =>
+      (last?.at ?? Infinity) < at &&
+      at < retry.at &&
+      listed.some((entry) => entry.effect === "repeat" && isSameCall(entry, order.call)),
+  );
 }
 
 function judgeOtherItems(

@@ -38,7 +38,10 @@ function judgeKeys(evidence: Evidence, { requests, refunds }: Ledger): void {
     const { key, order } = request;
     const other = requests.find((each) => each.key === key && each.order.item !== order.item);
     if (other !== undefined)
-      evidence.violate("a key has two items", `${key}: ${order.item} and ${other.order.item}`);
+      evidence.mixUp(
+        { call: order.call, text: `${key}: ${order.item} and ${other.order.item}` },
+        "a key has two items",
+      );
     const refund = refunds.get(key);
     if (refund !== undefined && retriesBetween(evidence, refund, request).length > 0)
       evidence.violate("a refunded key is used again", `${key} for ${order.item}`);

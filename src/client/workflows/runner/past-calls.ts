@@ -42,12 +42,18 @@ export class PastCalls {
   /** The places of the events that skip others. */
   readonly retries: number[] = [];
   #rewind: Rewind | undefined;
+  #rewindPlace = -1;
   /** For each place: the key of its call, and the cause of that call. */
   readonly #origins: { readonly key: string; readonly cause?: number | undefined }[] = [];
   readonly #given = new GivenOutcomes();
 
   get hasGoneBack(): boolean {
     return this.#rewind !== undefined;
+  }
+
+  /** The place of the last retry that has named calls, or -1. */
+  get rewindPlace(): number {
+    return this.#rewindPlace;
   }
 
   /** Whether the last retry that has named calls had `only`. */
@@ -145,6 +151,7 @@ export class PastCalls {
       for (const call of this.byKey.values()) call.failedAt = undefined;
     this.#given.takeBack(event.skips);
     this.#rewind = event;
+    this.#rewindPlace = place;
     this.retries.push(place);
     this.named.clear();
     for (const key of event.named ?? []) this.named.add(key);

@@ -85,13 +85,14 @@ export class Repeats {
     const { replay, history } = this.#parts;
     this.#follow();
     const before = await replay.callsBefore(retryPlace);
-    const steps = [...before.keys()].filter(({ type, state, key }) => {
+    const hasDropped = replay.order.events.some((event) => "hasUnrecorded" in event);
+    const steps = [...before.keys()].filter(({ type, state, key, places }) => {
       if (type !== "step" || replay.calls.open.has(key)) return false;
       const past = this.#past.byKey.get(key);
       // The records of version 0.6.0 lack the cause, which tells calls of one name apart.
       return past?.isUnsettled === true
         ? past.cause === undefined && this.#past.sharesName(key)
-        : state !== "closed";
+        : state !== "closed" || (hasDropped && places.length === 0);
     });
     const causes = Object.fromEntries(steps.map(({ key, cause }) => [key, cause]));
     if (steps.length > 0) await history.addOfRun({ event: "unrecorded", causes });
@@ -232,9 +233,11 @@ export class Repeats {
       return undefined;
     const past = this.#past.byKey.get(call.key);
     const [kept] = order.keptOf(call.key);
+    // A finished call that is repeated may get a new UUID, but not that of another call.
+    const isTaken = call.cause < this.#past.rewindPlace && values.wereUsedAfter(call.cause);
     // A call after a sleep may use a UUID from before it.
     const isKnown = hasOwnName(call)
-      ? kept !== undefined || past?.isUnsettled === true
+      ? kept !== undefined || past?.isUnsettled === true || isTaken
       : call.type === "sleep" && kept !== undefined && this.#fits(call, kept);
     if (!isKnown || values.areShared(past?.cause ?? call.cause, call.cause)) return undefined;
     return `after the retry, ctx.uuid() before ${callText(call)} gives another UUID than the first time; check whether a failed call has acted with its former UUID, deploy code that uses the step's key or makes the UUID inside the step, and retry the run`;

@@ -7,10 +7,11 @@ import {
   queue,
   type RetryOptions,
   workflow,
+  type WorkflowContext,
   type Workflows,
 } from "../../../../src/index.ts";
 import { bankWorkshop, payrolls, people, withAlert } from "../bank.ts";
-import { failing } from "../workshop.ts";
+import { failing, hanging } from "../workshop.ts";
 
 const lines = ({ calls }: DryRun) =>
   calls.map(({ name, effect, key, losesUndo }) =>
@@ -286,6 +287,52 @@ suite("a retry with only", () => {
       else
         assert.match(error?.message ?? "", /ctx.uuid\(\) before step "pay 4" gives another UUID/);
     });
+
+  test("a finished call that is repeated does not get the UUID of another", async () => {
+    await using w = await bankWorkshop();
+    w.bank.losing.add(1);
+    const owners = new Map<string, number>();
+    await w.deploy((ctx) =>
+      payrolls.limiter((n) => {
+        const id = ctx.uuid();
+        const pay = async () => {
+          if ((owners.get(id) ?? n) !== n) w.ran.push(`${n} has the UUID of ${owners.get(id)}`);
+          owners.set(id, n);
+          await w.pause(100 + n);
+          return w.bank.transfer(n, id);
+        };
+        return ctx.step(`pay ${n}`, pay, { attempts: 1 });
+      }),
+    );
+    await w.start();
+    await w.after("1m");
+    await w.runs.retry("r", { only: [1, 4, 5, 6, 7].map((n) => `pay ${n}`) });
+    const { error } = await w.after("1m");
+    assert.deepEqual(w.ran, []);
+    assert.match(error?.message ?? "", /before step "pay 4" gives another UUID/);
+  });
+
+  test("a step that a timeout has dropped without a record does not pass its key to another item", async () => {
+    await using w = await bankWorkshop();
+    let person = "ann";
+    const code = (run: WorkflowContext) =>
+      run.scope("all", { timeout: "10s" }, async (ctx) => {
+        const loaded = await ctx.step("load", () => person, { undo() {} });
+        await ctx.step(
+          "pay",
+          (step) => w.bank.transfer(loaded, step.key) && loaded === "ann" && hanging(step),
+        );
+      });
+    const worker = w.runs.work(code);
+    await w.start();
+    worker.close();
+    await w.after("1m");
+    await w.deploy(code);
+    assert.equal((await w.after("1m")).state, "failed");
+    person = "bob";
+    await w.runs.retry("r", { from: "load" });
+    assert.deepEqual([(await w.after("1m")).state, w.bank.paid], ["done", ["ann", "bob"]]);
+  });
 
   test("after an undo, going back to the scope repeats no other payment", async () => {
     await using w = await bankWorkshop();
