@@ -135,7 +135,12 @@ function judgeDryRuns(evidence: Evidence, { requests }: Ledger): void {
     const first = latest.get(callText(call));
     latest.set(callText(call), request);
     if (first?.order.item !== item) continue;
-    const retries = retriesBetween(evidence, first, request);
+    // A child that is being replaced may send its request again, and the new run may have its id.
+    const oldest = requests.find(({ key }) => key === first.key) ?? first;
+    const replacing = retriesBetween(evidence, oldest, first).filter(
+      (retry) => first.key !== request.key && replacesRunOf(retry, first.order),
+    );
+    const retries = [...replacing, ...retriesBetween(evidence, first, request)];
     if (retries.some((retry) => renewsUnrecorded(retry, first.order))) continue;
     const keys = retries.flatMap((retry) => entriesFor(retry, first.order)).map(({ key }) => key);
     const hasEnded = retries.some(({ before }) => stepOf(before, call)?.state === "done");
