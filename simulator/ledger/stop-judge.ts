@@ -103,7 +103,8 @@ function reportOf(
   runs: Snapshot,
 ): string | undefined {
   if (stop.error?.includes("the refund of")) return "a failed undo";
-  const isGivenUp = ({ id, name }: CallId): boolean =>
+  const isGivenUp = ({ id, type, name }: CallId): boolean =>
+    runs.get(id)?.error?.message.includes(`${type} "${name}" (it was given up`) === true ||
     evidence.reports.some(
       (each) => each.id === id && each.step === name && each.message.includes("given up"),
     );
