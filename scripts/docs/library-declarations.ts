@@ -64,8 +64,8 @@ interface Source {
 const repository = join(import.meta.dirname, "..", "..");
 
 /** Everything that the entry points export, those of Node.js first. */
-export function libraryDeclarations(): Declaration[] {
-  const all = ["src/index.ts", "src/browser.ts"].flatMap((entry) => exportsOf(repository, entry));
+export function libraryDeclarations(entries = ["src/index.ts", "src/browser.ts"]): Declaration[] {
+  const all = entries.flatMap((entry) => exportsOf(repository, entry));
   const distinct = new Map(all.map((each) => [`${each.file} ${each.name}`, each]));
   return [...distinct.values()].map(declarationOf);
 }
@@ -154,7 +154,7 @@ function inheritedBy(source: Source, { superClass }: Class): readonly Member[] {
   const imported = source.program.body
     .filter((statement) => statement.type === "ImportDeclaration")
     .find(({ specifiers }) => specifiers.some(({ local }) => local.name === name));
-  if (imported === undefined) return [];
+  if (!imported?.source.value.startsWith(".")) return [];
   const file = join(dirname(source.file), imported.source.value);
   return readFileSync(file, "utf8").includes(`abstract class ${name}`)
     ? declarationOf({ name, file }).members

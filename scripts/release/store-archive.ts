@@ -3,7 +3,7 @@
  * backups of a cluster, and a writer's directory. test/stored-archive.test.ts opens it. The bodies of
  * entries and bases have their own samples, so little data is enough.
  *
- *     node --import tsx scripts/release/store-archive.ts test/stored/archive-FORMAT.json.gz
+ *     node --import tsx scripts/release/store-archive.ts test/stored/archive-VERSION.json.gz
  */
 import assert from "node:assert/strict";
 import { existsSync, writeFileSync } from "node:fs";
@@ -23,8 +23,7 @@ import {
   sampleNames,
 } from "../../test/support/stored/stored-archive.ts";
 
-/** The rows of an unreleased level may still change, and with them the digests in the pieces. */
-const options = { maxLevel: 3, partitions: 2 };
+const options = { partitions: 2 };
 const settings = { restore: true, tuning: { partBytes: 2_048, basePiecesCount: 5 } };
 
 const [target = ""] = process.argv.slice(2);

@@ -44,6 +44,8 @@ export async function surface(): Promise<readonly string[]> {
     ...errorCodes.map((code) => `error ${code}`),
     ...entryPoints(),
     ...members(),
+    ...exported("bullmq"),
+    ...members(["src/bullmq.ts"]).map((line) => `bullmq ${line}`),
     ...commandLine(),
     ...settings(),
     ...Object.entries(verbs).flatMap(([verb, { request, response }]) => [
@@ -67,8 +69,8 @@ function entryPoints(): readonly string[] {
 }
 
 /** The options, fields and methods of the exported interfaces and classes. */
-function members(): readonly string[] {
-  return libraryDeclarations()
+function members(entries?: string[]): readonly string[] {
+  return libraryDeclarations(entries)
     .filter(({ isFunction }) => !isFunction)
     .flatMap((type) => type.members.map(({ name }) => `member ${type.name}.${name}`));
 }
