@@ -50,6 +50,8 @@ const serve = program
   .allowUnknownOption()
   .allowExcessArguments()
   .action(async (flags, command) => {
+    // Until the memory limit is known, since loading the server would add 12 MiB for good.
+    (await import("./process-memory.ts")).setYoungGrowth(false);
     const { runServe } = await import("./commands/serve.ts");
     await runServe({ flags, unplaced: command.args, version });
   });

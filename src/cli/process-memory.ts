@@ -22,11 +22,16 @@ const busyCheckMs = 2;
 const busyBytes = 524_288;
 const busyChecksCount = 50;
 
-/** `undefined` on Bun and Deno, which lack V8's flags. Only the data counts there. */
+const hasV8Flags = !("bun" in process.versions || "deno" in process.versions);
+
+/** `undefined` on Bun and Deno. Only the data counts there. */
 export function processMemory(limitBytes: number | undefined): OwnProcess | undefined {
-  return "bun" in process.versions || "deno" in process.versions
-    ? undefined
-    : new ProcessMemory(limitBytes);
+  return hasV8Flags ? new ProcessMemory(limitBytes) : undefined;
+}
+
+/** The young generation grows to 32 MiB or more, even if it is collected every few MiB. */
+export function setYoungGrowth(mayGrow: boolean): void {
+  if (hasV8Flags) setFlagsFromString(`--semi-space-growth-factor=${mayGrow ? 2 : 1}`);
 }
 
 export class ProcessMemory implements OwnProcess {
@@ -47,8 +52,10 @@ export class ProcessMemory implements OwnProcess {
   constructor(limitBytes = Infinity) {
     if (!process.execArgv.some((flag) => /^--heap.growing.percent/.test(flag)))
       setFlagsFromString("--heap-growing-percent=100");
-    // The young generation would grow to 32 MiB or more, although it is collected every few MiB.
-    if (limitBytes < smallLimitBytes) setFlagsFromString("--semi-space-growth-factor=1");
+    const setGrowth = (): void => setYoungGrowth(limitBytes >= smallLimitBytes);
+    setGrowth();
+    // V8 resets that flag whenever it creates a heap, as for the log's thread.
+    process.on("worker", (worker) => worker.once("online", setGrowth));
   }
 
   /**

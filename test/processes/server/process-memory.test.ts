@@ -37,11 +37,13 @@ suite("the memory of a server's process", () => {
     assert.ok(peak < 16 * mib, `${peak} bytes of garbage`);
   });
 
-  test("the young generation does not grow under a small limit", async () => {
+  test("the young generation does not grow under a small limit, also after a thread has started", async () => {
     const { before = NaN, after = NaN } = await measured(`
       const { getHeapSpaceStatistics } = await import("node:v8");
       const size = () => getHeapSpaceStatistics().find((each) => each.space_name === "new_space").space_size;
       new ProcessMemory(${256 * mib});
+      const { Worker } = await import("node:worker_threads");
+      await new Promise((done) => new Worker("", { eval: true, execArgv: [] }).once("exit", done));
       gc({ type: "minor" });
       const before = size();
       const kept = Array.from({ length: 1_500_000 }, (_, at) => ({ at }));
