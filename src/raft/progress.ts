@@ -54,8 +54,8 @@ export class Progress implements ProgressView {
   awaitsResponse = false;
   /** The highest commit index sent to the member; initially 0. */
   sentCommit: Index = 0;
-  /** Whether the entries for the next append are being read from disk. */
-  fetching = false;
+  /** The first index of the entries that are being read from disk for the next append, or 0. */
+  fetchingFrom: Index = 0;
   /** {@link Members} keeps this flag in sync with the configuration. */
   isLearner = false;
 
@@ -100,7 +100,7 @@ export class Progress implements ProgressView {
     this.#next = next;
     this.sentCommit = 0;
     this.recentActive = false;
-    this.fetching = false;
+    this.fetchingFrom = 0;
   }
 
   /**

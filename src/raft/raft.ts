@@ -200,7 +200,7 @@ export class Raft {
   /** Delivers the entries requested in {@link Ready.fetches}, contiguous from `asked.from`. */
   entriesFetched(asked: EntryFetch, entries: readonly Entry[]): void {
     this.#replica.log.fetched(asked, entries);
-    entriesArrived(this.#replica, entries);
+    entriesArrived(this.#replica, asked, entries);
   }
 
   // Output

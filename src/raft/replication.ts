@@ -9,6 +9,7 @@ import type { Progress } from "./progress.ts";
 import { answerPostponedReads, confirmReads } from "./read-index.ts";
 import {
   type Entry,
+  type EntryFetch,
   type Message,
   type Proposal,
   type ReplicaId,
@@ -48,7 +49,7 @@ export function sendAppend(replica: RaftReplica, to: ReplicaId, evenEmpty: boole
   // were lost.
   const full = progress.state === "replicate" && progress.inflights.full;
   const entries = full ? [] : entriesFor(replica, progress, options.maxMessageBytes);
-  if (entries.length === 0 && (!evenEmpty || (progress.fetching && !full))) return false;
+  if (entries.length === 0 && (!evenEmpty || (progress.fetchingFrom > 0 && !full))) return false;
   replica.send(messageTypes.append, to, {
     index: previous,
     logTerm,
@@ -71,8 +72,8 @@ function entriesFor(replica: RaftReplica, progress: Progress, maxBytes: number):
   const first = fetched[0];
   if (first !== undefined && from >= first.index && from < first.index + fetched.length)
     return within(fetched.slice(from - first.index), maxBytes);
-  if (!progress.fetching) {
-    progress.fetching = true;
+  if (progress.fetchingFrom === 0) {
+    progress.fetchingFrom = from;
     replica.fetches.push({ from, to: log.memoryFirst, maxBytes });
   }
   return [];
@@ -92,14 +93,19 @@ function within(entries: readonly Entry[], maxBytes: number): readonly Entry[] {
 /**
  * Sends entries read from disk to the members waiting for them, unless they were replaced since.
  */
-export function entriesArrived(replica: RaftReplica, entries: readonly Entry[]): void {
+export function entriesArrived(
+  replica: RaftReplica,
+  asked: EntryFetch,
+  entries: readonly Entry[],
+): void {
   if (replica.role !== roles.leader) return;
   const valid = entries.every(({ index, term }) => replica.log.termAt(index) === term);
   replica.fetched = valid ? entries : [];
   for (const id of replica.members.ids) {
     const progress = must(replica.members.progress.get(id));
-    if (!progress.fetching) continue;
-    progress.fetching = false;
+    // A member that waits for another fetch would repeat it, and the fetches would keep doubling.
+    if (progress.fetchingFrom !== asked.from) continue;
+    progress.fetchingFrom = 0;
     // If the member needs other entries than these, `sendAppend` requests another fetch.
     while (sendAppend(replica, id, false));
   }

@@ -229,12 +229,12 @@ suite("progress of a member (thesis 3.5, 10.2.1)", () => {
     const progress = replicating(4);
     progress.sentEntries(1, 10);
     progress.sentCommit = 4;
-    progress.fetching = true;
+    progress.fetchingFrom = 3;
     progress.isLearner = true;
     progress.reset(0, 21);
     assert.equal(progress.describe(), "StateProbe match=0 next=21 learner inactive");
     assert.equal(progress.sentCommit, 0);
-    assert.equal(progress.fetching, false);
+    assert.equal(progress.fetchingFrom, 0);
     assert.throws(() => progress.reset(5, 5), /must be above the match index/);
   });
 

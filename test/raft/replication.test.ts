@@ -169,6 +169,22 @@ suite("raft: replication", () => {
     assert.equal(cores.texts(3).length, 50);
   });
 
+  test("two followers that lag at different places cost one fetch for each message", (t) => {
+    const cores = ledBy(1, { learners: [4], cacheBytes: 0, maxMessageBytes: 1 });
+    cores.isolate(3);
+    cores.write(1, ...numerals(5));
+    cores.isolate(4);
+    cores.write(1, ...numerals(12));
+    const leader = cores.raft(1);
+    const deliver = leader.entriesFetched.bind(leader);
+    const firstOnly: typeof deliver = (asked, entries) => deliver(asked, entries.slice(0, 1));
+    const { mock } = t.mock.method(leader, "entriesFetched", firstOnly);
+    cores.heal();
+    cores.tick(undefined, 6);
+    assert.deepEqual([cores.texts(3).length, cores.texts(4).length], [17, 17]);
+    assert.equal(mock.callCount(), 17 + 12);
+  });
+
   test("thesis 5.1: a follower that needs compacted entries gets the checkpoint, then the rest", () => {
     const cores = ledBy(1);
     cores.isolate(3);
