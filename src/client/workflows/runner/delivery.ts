@@ -389,6 +389,8 @@ export class RunDelivery {
     if (writes) {
       turns.running = this.#steps.describe(due);
       await turns.flush();
+      // The response may be older than the loss of the run.
+      this.#held.mustBeHeld();
     }
     if (writes || due.length > 0)
       this.#hasUnnamedSteps = !writes && this.#host.keeper.caller.supports("runningSteps");
