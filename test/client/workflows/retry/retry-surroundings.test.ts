@@ -280,6 +280,27 @@ suite("the surroundings of a retry", () => {
       await assert.rejects(w.runs.retry("r"), /would start the child .* anew/);
     });
 
+  test("a plain retry passes a child that has undone its work, and the next one names that child", async () => {
+    await using w = await bankWorkshop();
+    w.bank.losing = new Set([1, 3]);
+    w.db
+      .workflows("c")
+      .work((run) => run.scope("both", (ctx) => w.bank.pay(ctx, 2).then(() => w.bank.pay(ctx, 3))));
+    await w.deploy((ctx) => Promise.all([w.bank.pay(ctx, 1), ctx.child("c", "c")]));
+    await w.start();
+    await w.after("1m");
+    w.bank.losing.clear();
+    await w.runs.retry("r");
+    assert.deepEqual(
+      [(await w.after("1m")).error?.message, w.bank.paid.length],
+      ["no answer for 3.", 3],
+    );
+    await assert.rejects(
+      w.runs.retry("r"),
+      /of workflow "c" cannot be retried: .* has undone "pay 2"/,
+    );
+  });
+
   test("a plain retry starts a cancelled child anew if all its steps were undone", async () => {
     await using w = await bankWorkshop();
     const children = w.db.workflows("c");
