@@ -206,8 +206,8 @@ const refusals = {
   },
   rewindUndoFailed: {
     code: "RUNSTATE",
-    text: (workflow: string, id: string, from: string, step: string) =>
-      `${runText({ workflow, id })} cannot go back to ${JSON.stringify(from)}: the undo of ${JSON.stringify(step)} has failed, so that call would take effect twice; complete the undo first, by a plain retry or a cancel`,
+    text: (workflow: string, id: string, from: string, step: string, isWaiting: boolean) =>
+      `${runText({ workflow, id })} cannot go back to ${JSON.stringify(from)}: the undo of ${JSON.stringify(step)} has failed, so that call would take effect twice; ${isWaiting ? "wait until the run has completed the undo or has failed, or cancel it" : "complete the undo first, by a plain retry or a cancel"}`,
   },
   rewindDoubtful: {
     code: "RUNSTATE",

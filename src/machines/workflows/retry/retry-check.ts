@@ -99,13 +99,10 @@ export function checkedPlan(
       );
     }
     if (plan.obstacle === "answered") return refusalOfOnly(name, states, plan);
-    return storedRefusal(
-      plan.obstacle === "undoFailed" ? "rewindUndoFailed" : "rewindUndone",
-      name.workflow,
-      name.id,
-      retry.from,
-      shortLabel(states, plan.call),
-    );
+    const facts = [name.workflow, name.id, retry.from, shortLabel(states, plan.call)] as const;
+    return plan.obstacle === "undoFailed"
+      ? storedRefusal("rewindUndoFailed", ...facts, !["failed", "blocked"].includes(run.state))
+      : storedRefusal("rewindUndone", ...facts);
   }
   const named = new Set<GraphCall>();
   for (const label of retry.only) {

@@ -92,12 +92,15 @@ export function planFrom(
   ]);
   const cut = cutBefore(graph, target, own);
   if (typeof cut !== "number") return cut;
+  const isInSibling = siblingItemsOf(graph, target);
+  const isIndependent = (call: GraphCall): boolean =>
+    call.causeRank < endRankOf(target) || isInSibling(call);
   const undone = graph.targets.filter((call) => isUndoneSince(graph, call, cut));
   const standing = undone.find(
     (call) =>
       !own.has(call) &&
-      call.causeRank < endRankOf(target) &&
-      graph.undoOf(call)?.latest?.event === "error",
+      isIndependent(call) &&
+      ["attempt", "error"].includes(graph.undoOf(call)?.latest?.event ?? ""),
   );
   if (standing !== undefined) return { obstacle: "undoFailed", call: standing };
   // A worker before version 0.7.0 may be the only one there is, and it cannot reuse events.
@@ -114,14 +117,15 @@ export function planFrom(
       call.causeRank >= cut &&
       (hasEffect(call) ? graph.sharesName(call) : graph.maps.isIndexed.get(call.key)),
   );
-  const limit = lowest([endRankOf(target), ...doubtful.map(({ causeRank }) => causeRank)]);
+  const doubtRank = lowest(doubtful.map(({ causeRank }) => causeRank));
+  const limit = Math.min(endRankOf(target), doubtRank);
   const isParallel = (call: GraphCall): boolean =>
     !own.has(call) &&
     (call.causeRank === Infinity
       ? must(call.places[0]) < must(target.places.at(-1))
-      : isExact && call.causeRank < endRankOf(target));
+      : isExact && isIndependent(call));
   const isInDoubt = (call: GraphCall): boolean =>
-    call.causeRank === Infinity ? graph.sharesName(call) : call.causeRank >= limit;
+    call.causeRank === Infinity ? graph.sharesName(call) : call.causeRank >= doubtRank;
   const undoneAt = firstRankByScope(undone);
   const followsUndone = (call: GraphCall): boolean =>
     ["", ...graph.scopesOf(call).map(({ key }) => key)].some(
@@ -141,7 +145,8 @@ export function planFrom(
   const { repeated, kept } = split(affected, isKept);
   const call = repeated.find((each) => mayHaveActed(each) && isInDoubt(each) && stands(each));
   const namesake =
-    call && (graph.sharesName(call) ? call : doubtful.find(({ causeRank }) => causeRank === limit));
+    call &&
+    (graph.sharesName(call) ? call : doubtful.find(({ causeRank }) => causeRank === doubtRank));
   const isAffected = new Set(affected);
   // The failures that the worker has marked for a plain retry must come back as kept ones.
   const spared = graph.calls.filter(
@@ -281,6 +286,16 @@ function otherItemsThan(graph: CallGraph, target: GraphCall): (call: GraphCall) 
   if (itemOf(target) === undefined) return () => false;
   const around = new Set([undefined, ...[target, ...graph.scopesOf(target)].map(itemOf)]);
   return (call) => !around.has(itemOf(call));
+}
+
+/** The other items of the maps around the target. A failed one may make calls after its map has ended. */
+function siblingItemsOf(graph: CallGraph, target: GraphCall): (call: GraphCall) => boolean {
+  const around = new Set([target, ...graph.scopesOf(target)].map(({ key }) => key));
+  const isSibling = ({ key }: GraphCall): boolean => {
+    const map = graph.maps.mapOf(key);
+    return map !== undefined && map !== target.key && around.has(map) && !around.has(key);
+  };
+  return (call) => graph.scopesOf(call).some(isSibling);
 }
 
 /** The rank before which these calls have given nothing to the code, and have stopped nothing. */

@@ -292,3 +292,19 @@ test("going back to an item that has stopped a loser keeps the parallel calls", 
   await w.after("1m");
   assert.deepEqual(w.ran, [0]);
 });
+
+test("going back to an item keeps a call that another item has made after the map", async () => {
+  await using w = await payroll([0, 1]);
+  const item: Item = (ctx, person) =>
+    Promise.all([
+      w.pay(ctx, person),
+      ctx.sleep("5s").then(() => ctx.step("bonus", () => void w.ran.push(`bonus ${person}`))),
+    ]);
+  await w.fail(async (ctx) => {
+    await w.map(ctx, item, [0, 1]).catch(() => ctx.sleep("10s"));
+    await ctx.step("report", failing("no printer"), { attempts: 1 });
+  });
+  await w.runs.retry("r", { from: "pay/p0" });
+  await w.after("1m");
+  assert.deepEqual(w.ran, [0, "bonus 0"]);
+});

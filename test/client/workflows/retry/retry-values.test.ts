@@ -107,22 +107,27 @@ test("a cancel undoes a child that was retried after its parent had caught its e
   assert.deepEqual([(await w.after("1m")).error, w.ran], [undefined, [1]]);
 });
 
-test("going back is refused while it would drop the failed undo of a parallel call", async () => {
-  await using w = await bankWorkshop();
-  await w.deploy((run) =>
-    Promise.all(
-      ["a", "b"].map((name) =>
-        run.scope(name, { timeout: "1s" }, async (ctx) => {
-          await ctx.step(`pay ${name}`, () => {}, { attempts: 1, undo: failing("no refund") });
-          await ctx.waitFor("never");
-        }),
+for (const [when, attempts, advice] of [
+  ["for good", 1, "complete the undo first"],
+  ["and waits for its next attempt", 100, "wait until the run"],
+] as const)
+  test(`going back is refused if the undo of a parallel call has failed ${when}`, async () => {
+    await using w = await bankWorkshop();
+    await w.deploy((run) =>
+      Promise.all(
+        ["a", "b"].map((name) =>
+          run.scope(name, { timeout: "1s" }, async (ctx) => {
+            await ctx.step(`pay ${name}`, () => {}, { attempts, undo: failing("no refund") });
+            await ctx.waitFor("never");
+          }),
+        ),
       ),
-    ),
-  );
-  await w.start();
-  await w.after("1m");
-  await assert.rejects(w.runs.retry("r", { from: "a" }), /the undo of "pay b" has failed/);
-});
+    );
+    await w.start();
+    await w.after("1m");
+    const refusal = new RegExp(`the undo of "pay b" has failed.*; ${advice}`);
+    await assert.rejects(w.runs.retry("r", { from: "a" }), refusal);
+  });
 
 test("a dry run knows of undoUnfinished after an earlier retry", async () => {
   await using w = await bankWorkshop();
