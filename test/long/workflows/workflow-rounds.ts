@@ -98,11 +98,8 @@ export async function workflowRounds({ runs, seed, flags, say }: WorkflowRounds)
     "each ctx.task must push one task",
   );
   const lines = readFileSync(journalIn(folder), "utf8").trimEnd().split("\n");
-  // A worker may be paused between the start of a step and its line in the journal.
-  const journal = lines
-    .map((line) => JSON.parse(line) as Execution)
-    .sort((a, b) => a.atMs - b.atMs);
-  const repeated = checkJournal(journal, orders.steps);
+  const journal = lines.map((line) => JSON.parse(line) as Execution);
+  const repeated = checkJournal(inOrderOfStarts(journal, faults.pauses), orders.steps);
   return `All held: ${runs} runs, ${shipped.length} tasks, ${orders.retries} retries, ${parked.length} runs blocked and healed; ${faults.text}; ${repeated} of ${journal.length} executions repeated an unrecorded attempt`;
 }
 
@@ -200,6 +197,7 @@ class Orders {
 
 /** Owns the workers. Each round kills a worker, pauses one, kills another, and kills a node. */
 class Faults implements AsyncDisposable {
+  readonly pauses: Pause[] = [];
   readonly #cluster: ProcessCluster;
   readonly #random: SeededRandom;
   readonly #workers = new WorkerPrograms("workflow-worker.ts");
@@ -262,7 +260,9 @@ class Faults implements AsyncDisposable {
   readonly #stopWorker = async (place: number): Promise<void> => {
     const { child } = must(this.#workers.programs[place]);
     child.kill("SIGSTOP");
+    const atMs = Date.now();
     await sleep(stopMs);
+    this.pauses.push({ pid: must(child.pid), atMs, endMs: Date.now() });
     child.kill("SIGCONT");
     this.#counts.stops++;
   };
@@ -281,6 +281,28 @@ class Faults implements AsyncDisposable {
     const words = [must(this.#releases[place]), directory.path, ...pluck(nodes, "address")];
     await this.#workers.replace(place, words);
   }
+}
+
+interface Pause {
+  readonly pid: number;
+  readonly atMs: number;
+  readonly endMs: number;
+}
+
+/**
+ * A worker may be paused after the library's last check, and before a step reads the clock. So the
+ * steps of one run count as begun before the pause, if they are the first to follow it at once.
+ */
+function inOrderOfStarts(journal: readonly Execution[], pauses: readonly Pause[]): Execution[] {
+  const startedAtMs = new Map<Execution, number>();
+  for (const { pid, atMs, endMs } of pauses) {
+    const next = journal.filter(
+      (each) => each.pid === pid && each.atMs > atMs + stopMs / 2 && each.atMs < endMs + 100,
+    );
+    for (const each of next) if (each.order === next[0]?.order) startedAtMs.set(each, atMs);
+  }
+  const startOf = (each: Execution): number => startedAtMs.get(each) ?? each.atMs;
+  return journal.toSorted((a, b) => startOf(a) - startOf(b));
 }
 
 /** Returns how many executions have repeated an attempt. */
