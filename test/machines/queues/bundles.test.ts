@@ -223,19 +223,11 @@ suite("bundles of waiting tasks", () => {
       assert.deepEqual(pluck(world.pop(queue, 4), "task"), [second, fourth]);
     }));
 
-  test("random requests get the same answers with bundles as without, across restarts", async () => {
-    const seedsCount = byRound({ short: 6, long: 300 });
-    let unbundledCount = 0;
-    await forSeedsAsync(1, seedsCount, async (draws) => {
-      if ((await compareHistories(draws)) < 2) unbundledCount++;
-    });
-    // After a late upgrade, the queues of a history may stay too short.
-    assert.ok(unbundledCount <= seedsCount / 100, `${unbundledCount} histories lack two bundles`);
-  });
+  test("random requests get the same answers with bundles as without, across restarts", () =>
+    forSeedsAsync(1, byRound({ short: 6, long: 300 }), compareHistories));
 });
 
-/** Returns the highest number of bundles. */
-async function compareHistories(draws: Draws): Promise<number> {
+async function compareHistories(draws: Draws): Promise<void> {
   const [plain, steady, restarting] = [
     worldOf(undefined, 3),
     worldOf(undefined, 3),
@@ -246,7 +238,8 @@ async function compareHistories(draws: Draws): Promise<number> {
   const bundling = { bundleAfterTasks: draws.below(4), bundleMaxTasks: 2 + draws.below(7) };
   const leases: Lease[] = [];
   let mostBundles = 0;
-  for (let round = 0; round < 400; round++) {
+  // After a late upgrade, the queues may need more rounds to get two bundles.
+  for (let round = 0; round < (mostBundles > 1 ? 400 : 2_000); round++) {
     const step = drawStep(draws, plain, leases);
     for (const world of [plain, steady, restarting]) {
       world.pass(7);
@@ -268,11 +261,11 @@ async function compareHistories(draws: Draws): Promise<number> {
     assert.equal(readAll(restarting), readAll(plain));
     assert.deepEqual(restarting.replica.values.counts, plain.replica.values.counts);
   }
+  assert.ok(mostBundles > 1);
   assert.equal(rowsOf(plain).bundles, 0);
   for (const name of [queue, other]) steady.do("queue.delete", { queue: name });
   steady.advance(60_000);
   assert.equal(steady.replica.state.heap.bytes, 0, "the memory of an index is still counted");
-  return mostBundles;
 }
 
 function drawStep(draws: Draws, { replica }: QueueWorld, leases: Lease[]): Step {
