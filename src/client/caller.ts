@@ -8,7 +8,7 @@ import { type Feature, supports } from "../base/feature-level.ts";
 import { present } from "../base/present.ts";
 import type { Clock } from "../base/time/clock.ts";
 import { consoleLogger } from "../base/console-logger.ts";
-import { type ErrorCode, TrubaError } from "../base/errors.ts";
+import { type ErrorCode, hasCode, TrubaError } from "../base/errors.ts";
 import { Fifo } from "../base/fifo.ts";
 import { limits } from "../base/limits.ts";
 import { type Logger, unfailingLogger } from "../base/logger.ts";
@@ -43,7 +43,9 @@ import type { InboxReceipt } from "./queues/transaction.ts";
 import { Stalls } from "./stalls.ts";
 import { StopWait } from "./stop-wait.ts";
 import {
+  idTooOld,
   isFinalStop,
+  lastRejection,
   readError,
   repeatable,
   leavesOutcomeUnknown,
@@ -69,11 +71,27 @@ export interface WriteOptions extends CallLimits {
 
 /** Options of the library's own calls. */
 interface OwnCallOptions extends WriteOptions {
+  readonly fullWait?: FullNodeWait | undefined;
   readonly hasRandomId?: boolean;
   /** How long a write is retried beyond the client's `timeout`. */
   readonly extraMs?: number;
   /** How many writes of the program the request holds. Default 1. */
   readonly writesCount?: number;
+}
+
+/** The request id of a write, and when its first attempt was sent. */
+interface WriteId {
+  requestId: string | undefined;
+  /** Its number in {@link RequestIds}, or 0. */
+  number: number;
+  readonly sentMs: number;
+  readonly sentLogMs: number;
+}
+
+/** Links the calls that repeat one write while the node is full. */
+export interface FullNodeWait {
+  /** Set if an attempt got no response. The next call keeps this id, so it takes effect once. */
+  idInDoubt?: WriteId | undefined;
 }
 
 /** Options of `queues`, `schedules` and `documents`. */
@@ -89,6 +107,7 @@ export const writeNames: NamesOf<WriteOptions> = { ...limitNames, requestId: tru
 export const listNames: NamesOf<ListOptions> = { after: true, count: true, ...limitNames };
 
 const noLimits: CallLimits = {};
+const noId: WriteId = { requestId: undefined, number: 0, sentMs: 0, sentLogMs: 0 };
 
 /** These are retryable, but waiting alone does not help, so the caller gets them immediately. */
 const leftToTheCaller: ReadonlySet<ErrorCode> = new Set([
@@ -104,6 +123,8 @@ interface RetryBounds {
   /** By the monotonic clock. */
   readonly endMs: number;
   readonly mayTry: (error: unknown) => error is TrubaError;
+  /** Whether an attempt of an earlier call may have taken effect. */
+  readonly maybeDone?: boolean;
 }
 
 /** A write that waits for its turn. */
@@ -274,7 +295,7 @@ export class Caller {
   /** Sends several requests as one atomic group; see {@link Channel.atomic}. */
   async atomic(
     given: readonly AnyRequest[],
-    limited: WriteOptions = noLimits,
+    limited: OwnCallOptions = noLimits,
   ): Promise<readonly unknown[]> {
     const requests = given.map(givenPair);
     this.#pushBatches.flush();
@@ -358,7 +379,7 @@ export class Caller {
    */
   async #once<T>(
     attempt: (options: CallOptions) => Promise<T>,
-    { requestId, signal, extraMs = 0, writesCount = 1 }: OwnCallOptions,
+    { requestId, signal, extraMs = 0, writesCount = 1, fullWait }: OwnCallOptions,
     waitMs = 0,
     relocate?: () => void,
   ): Promise<T> {
@@ -366,50 +387,71 @@ export class Caller {
     signal?.throwIfAborted();
     if (this.#writes < limits.clientWritesMaxCount) this.#writes += writesCount;
     else await this.#turn(signal, writesCount);
-    const hasId = requestId !== undefined || this.channel.isLossless !== true;
-    const options = { requestId: hasId ? (requestId ?? this.#ids.next()) : undefined, signal };
-    let number = hasId && requestId === undefined ? this.#ids.last : 0;
+    let maybeDone = fullWait?.idInDoubt !== undefined;
+    const id = fullWait?.idInDoubt ?? this.#newId(requestId);
+    if (fullWait !== undefined) fullWait.idInDoubt = undefined;
     const endMs = this.#endMs(waitMs) + extraMs;
-    const sentMs = hasId ? this.clock.wallMs() : 0;
-    const sentLogMs = hasId ? this.channel.serverNowMs() : 0;
     try {
-      return this.#answered(await attempt(options));
+      if (maybeDone && !this.#isKnown(id)) throw idTooOld();
+      return this.#answered(await attempt({ requestId: id.requestId, signal }));
     } catch (error) {
-      // A node of version 0.3.0 expires ids by log time, which jumps if its clock is set forward.
-      const isKnown = (): boolean =>
-        hasId &&
-        this.clock.wallMs() - sentMs <= repeatMaxMs &&
-        this.channel.serverNowMs() - sentLogMs <= repeatMaxMs;
-      let maybeDone = false;
       let lacksQuorum = false;
       const mayTry = (last: unknown): last is TrubaError => {
         maybeDone ||= last instanceof TrubaError && last.code === "UNKNOWNOUTCOME";
         lacksQuorum = last instanceof TrubaError && last.code === "NOQUORUM";
         // The first refusal makes the channel ask whether its node is ready.
         if (lacksQuorum && last !== error && this.#crowdsOutOthers) return false;
-        return isTriedAgain(last) && !(maybeDone && !isKnown());
+        return isTriedAgain(last) && !(maybeDone && !this.#isKnown(id));
       };
       const again = (): Promise<T> => {
         // Over HTTP, a browser or proxy may have sent the write more than once.
         const hadNoEffect = lacksQuorum && !maybeDone && this.channel.isUnreliable !== true;
-        if (relocate !== undefined && number > 0 && hadNoEffect) {
-          this.#ids.settle(number);
-          options.requestId = this.#ids.next();
-          number = this.#ids.last;
+        if (relocate !== undefined && id.number > 0 && hadNoEffect) {
+          this.#settle(id);
+          id.requestId = this.#ids.next();
+          id.number = this.#ids.last;
           relocate();
         }
-        return attempt({ ...options, untilMs: Math.min(endMs, this.#endMs(waitMs)) });
+        const untilMs = Math.min(endMs, this.#endMs(waitMs));
+        return attempt({ requestId: id.requestId, signal, untilMs });
       };
       try {
-        return this.#answered(await this.#again(again, error, { signal, endMs, mayTry }));
+        const bounds = { signal, endMs, mayTry, maybeDone };
+        return this.#answered(await this.#again(again, error, bounds));
       } catch (last) {
         if (this.clock.monotonicMs() >= endMs) this.#refuseOverdue();
-        throw requestId !== undefined && isKnown() ? repeatable(last) : last;
+        if (fullWait && hasCode(last, "UNKNOWNOUTCOME") && isNodeFull(last))
+          fullWait.idInDoubt = id;
+        throw requestId !== undefined && this.#isKnown(id) ? repeatable(last) : last;
       }
     } finally {
-      if (number > 0) this.#ids.settle(number);
+      if (fullWait?.idInDoubt !== id) this.#settle(id);
       this.#leave(writesCount);
     }
+  }
+
+  #newId(given: string | undefined): WriteId {
+    if (given === undefined && this.channel.isLossless === true) return noId;
+    return {
+      requestId: given ?? this.#ids.next(),
+      number: given === undefined ? this.#ids.last : 0,
+      sentMs: this.clock.wallMs(),
+      sentLogMs: this.channel.serverNowMs(),
+    };
+  }
+
+  /** Whether the node would recognize a repeat of this write. */
+  #isKnown({ requestId, sentMs, sentLogMs }: WriteId): boolean {
+    // A node of version 0.3.0 expires ids by log time, which jumps if its clock is set forward.
+    return (
+      requestId !== undefined &&
+      this.clock.wallMs() - sentMs <= repeatMaxMs &&
+      this.channel.serverNowMs() - sentLogMs <= repeatMaxMs
+    );
+  }
+
+  #settle({ number }: WriteId): void {
+    if (number > 0) this.#ids.settle(number);
   }
 
   #answered<T>(response: T): T {
@@ -507,21 +549,31 @@ export class Caller {
 
   /**
    * Repeats the write of finished work for as long as the node is full. `onFull` is called at each
-   * refusal, and may throw to give up.
+   * refusal, and may throw to give up. `write` must pass `fullWait` to its call, unless it is safe
+   * to apply twice.
    */
   async whileFull<T>(
-    write: () => Promise<T>,
+    write: (fullWait: FullNodeWait) => Promise<T>,
     onFull: (error: unknown, tries: number) => void,
     limited?: CallLimits,
   ): Promise<T> {
-    for (let tries = 1; ; tries++) {
-      try {
-        return await write();
-      } catch (error) {
-        if (!isNodeFull(error)) throw error;
-        onFull(error, tries);
+    const fullWait: FullNodeWait = { idInDoubt: undefined };
+    let refusal: unknown;
+    try {
+      for (let tries = 1; ; tries++) {
+        try {
+          return await write(fullWait);
+        } catch (error) {
+          if (!isNodeFull(error)) throw error;
+          refusal = error;
+        }
+        onFull(lastRejection(refusal), tries);
+        await this.pause(limits.fullNodeRetryMs, limited?.signal);
       }
-      await this.pause(limits.fullNodeRetryMs, limited?.signal);
+    } catch (error) {
+      if (fullWait.idInDoubt !== undefined) this.#settle(fullWait.idInDoubt);
+      if (error === lastRejection(refusal)) throw refusal;
+      throw fullWait.idInDoubt && error instanceof TrubaError ? unknownOutcome(error) : error;
     }
   }
 
@@ -552,10 +604,9 @@ export class Caller {
   async #again<T>(
     attempt: () => Promise<T>,
     first: unknown,
-    { signal, endMs, mayTry }: RetryBounds,
+    { signal, endMs, mayTry, maybeDone = false }: RetryBounds,
   ): Promise<T> {
     let last = first;
-    let maybeDone = false;
     for (let attempts = 1; ; attempts++) {
       maybeDone ||= last instanceof TrubaError && last.code === "UNKNOWNOUTCOME";
       // The errors of a node in this process have passed no decoder.
@@ -608,14 +659,19 @@ export function isUnstorable(error: unknown): boolean {
   return invalid.has(refusedCode(error));
 }
 
-/** Whether a write had no effect for lack of disk, memory, or capacity for request ids. */
+/**
+ * Whether a write was refused for lack of disk, memory, or capacity for request ids. If the error
+ * is UNKNOWNOUTCOME, an earlier attempt may have taken effect.
+ */
 export function isNodeFull(error: unknown): boolean {
-  const code = error instanceof TrubaError ? refusedCode(error) : undefined;
+  const last = lastRejection(error);
+  const code = last instanceof TrubaError ? refusedCode(last) : undefined;
   return code === "DISKFULL" || code === "MEMORYFULL" || code === "OVERLOADED";
 }
 
+/** As {@link isNodeFull}, for the disk alone. */
 export function isDiskFull(error: unknown): error is TrubaError {
-  return error instanceof TrubaError && error.code === "DISKFULL";
+  return hasCode(lastRejection(error), "DISKFULL");
 }
 
 /** The error's code; for an atomic group, the code of the operation that failed. */

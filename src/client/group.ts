@@ -8,7 +8,7 @@ import { type ErrorCode, hasCode, TrubaError } from "../base/errors.ts";
 import { guardMethods } from "../base/surplus-arguments.ts";
 import { slotOf } from "../slots/slots.ts";
 import type { AnyRequest, RequestOf, ResponseOf, Verb } from "../protocol/verbs/requests.ts";
-import type { Caller, WriteOptions } from "./caller.ts";
+import type { Caller, FullNodeWait, WriteOptions } from "./caller.ts";
 import type { GroupRefusal } from "../protocol/channel.ts";
 import type {
   InOf,
@@ -253,7 +253,8 @@ export class Group {
         if (recorded.every((one) => one.onFull === undefined)) throw error;
         for (const one of recorded) one.onFull?.(error, tries);
       };
-      responses = await caller.whileFull(() => caller.atomic(requests, options), onFull, options);
+      const write = (fullWait: FullNodeWait) => caller.atomic(requests, { ...options, fullWait });
+      responses = await caller.whileFull(write, onFull, options);
     } catch (error) {
       this.#undo(error as Error);
       throw withKeys(error, recorded);

@@ -1,5 +1,5 @@
 /** Decides when a failed call is reported as UNKNOWNOUTCOME (P7). */
-import { type ErrorCode, errorText, TrubaError } from "../base/errors.ts";
+import { type ErrorCode, errorText, hasCode, TrubaError } from "../base/errors.ts";
 
 /** Non-retryable errors that are raised before a request reaches the log. */
 const rejectedBeforeLog: ReadonlySet<ErrorCode> = new Set([
@@ -32,6 +32,20 @@ export function unknownOutcome(last: TrubaError): TrubaError {
     `an attempt got no response, and later attempts were rejected: ${errorText(last)}`,
     { cause: last },
   );
+}
+
+export function idTooOld(): TrubaError {
+  return new TrubaError(
+    "UNKNOWNOUTCOME",
+    "an attempt got no response, and the node was full until its request id was too old to repeat",
+  );
+}
+
+/** The rejection behind an {@link unknownOutcome}. Any other error is returned unchanged. */
+export function lastRejection(error: unknown): unknown {
+  return hasCode(error, "UNKNOWNOUTCOME") && error.cause instanceof TrubaError
+    ? error.cause
+    : error;
 }
 
 /** Maps UNKNOWNOUTCOME to NOCONNECTION for a read, which changes nothing. */

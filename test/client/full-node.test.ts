@@ -234,3 +234,90 @@ suite("finished work on a full disk", () => {
     assert.deepEqual([steps, ...codes], [ids.length, ...ids.map(() => "DISKFULL")]);
   });
 });
+
+/** A client whose first write of finished work gets no response, because the disk fills up. */
+async function losingResponse({ server }: World, isApplied: boolean) {
+  let isLost = false;
+  return connectHttp(await server.httpUrl(), {
+    async fetch(address, init) {
+      const hasResult =
+        typeof init.body === "string" && /"(result|data|records|payload)":/.test(init.body);
+      if (isLost || !hasResult) return fetch(address, init);
+      const response = isApplied ? await fetch(address, init) : undefined;
+      // A run's group gets CROSSSLOT before it is sent with a receipt.
+      if (response?.ok === false) return response;
+      isLost = true;
+      server.host.setDiskSpace(none);
+      throw new TypeError("fetch failed");
+    },
+  });
+}
+
+for (const isApplied of [false, true])
+  suite(`a write that was ${isApplied ? "" : "not "}applied and got no response`, () => {
+    for (const [way, finish] of Object.entries(finishes))
+      test(`its task waits for the full disk, and runs once (${way})`, async (t) => {
+        await using world = await start(t);
+        const { jobs, server, codes, onError } = world;
+        await jobs.push("a");
+        await using db = await losingResponse(world, isApplied);
+        const started: Task<unknown>[] = [];
+        await using worker = db.queue(world.definition).work({ onError }, (task) => {
+          started.push(task);
+          return finish(task, db);
+        });
+        await until(() => codes.length > 0);
+        assert.deepEqual(codes, ["DISKFULL"]);
+        server.host.setDiskSpace(enough);
+        await drained(world);
+        await worker.stop();
+        assert.deepEqual(await Promise.all(started.map(({ task }) => jobs.result(task))), ["sent"]);
+        assert.ok(!codes.includes("LEASELOST"), "a stored result is reported as lost");
+      });
+
+    for (const way of ["append", "sleep", "own", "grouped"])
+      test(`its session waits for the full disk, and gets one record (${way})`, async (t) => {
+        await using world = await start(t);
+        const { server, codes, onError } = world;
+        const definition = session("orders", { repeats: 1 });
+        const orders = world.db.sessions(definition);
+        await orders.create();
+        const id = await orders.start("first");
+        await using db = await losingResponse(world, isApplied);
+        let steps = 0;
+        await using handling = db.sessions(definition).handle({ onError }, async (order) => {
+          if (order.records.length > 1) return { sleep: "1d" };
+          steps++;
+          if (way === "append") return { append: "done" };
+          if (way === "sleep") return { append: "done", sleep: "1d" };
+          if (way === "own") await order.append("done");
+          else await db.atomic((group) => group.session(order).append("done"));
+          return { sleep: "1d" };
+        });
+        await until(() => codes.length > 0);
+        assert.deepEqual(codes, ["DISKFULL"]);
+        server.host.setDiskSpace(enough);
+        await until(async () => (await orders.get(id)).state === "stored");
+        await handling.stop();
+        assert.deepEqual([steps, (await orders.get(id)).recordsCount], [1, 2]);
+      });
+
+    for (const way of ["step", "atomic"])
+      test(`its run waits for the full disk, and does its work once (${way})`, async (t) => {
+        await using world = await start(t);
+        const { jobs, server, codes, onError } = world;
+        await using db = await losingResponse(world, isApplied);
+        const runs = db.workflows("pay");
+        await using _worker = runs.work({ onError }, async (ctx) => {
+          if (way === "step") await ctx.step("pay", () => jobs.push("paid").then(() => {}));
+          else await ctx.atomic("pay", (group) => group.queue(world.definition).push("paid"));
+          return ctx.step("last", () => 7);
+        });
+        const { id } = await runs.start();
+        await until(() => codes.length > 0);
+        assert.deepEqual(codes, ["DISKFULL"]);
+        server.host.setDiskSpace(enough);
+        assert.equal(await runs.result(id), 7);
+        assert.deepEqual([(await jobs.count()).waiting, ...codes], [1, "DISKFULL"]);
+      });
+  });

@@ -4,10 +4,11 @@
  * response lists the lost leases.
  */
 import { must } from "../../base/assert.ts";
-import { hasCode } from "../../base/errors.ts";
+import { hasCode, TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import type { Lease, RequestOf } from "../../protocol/verbs/requests.ts";
 import { type Caller, isDiskFull, isNodeFull, isUnstorable } from "../caller.ts";
+import { lastRejection, unknownOutcome } from "../unknown-outcome.ts";
 import { type HeldTask, leaseLost, leaseOf } from "./held-task.ts";
 
 type SettleVerb = "queue.ack" | "queue.ackmany" | "queue.nack" | "queue.extend";
@@ -59,6 +60,8 @@ export class SettlementBatches {
   #turnMs = 0;
   #inFlight = 0;
   #idle: (() => void)[] = [];
+  /** A settlement of these tasks got no response. Their leases make it safe to send another. */
+  readonly #inDoubt = new WeakSet<HeldTask>();
 
   constructor(caller: Caller, queue: string, listener: SettlementListener) {
     this.#caller = caller;
@@ -177,7 +180,7 @@ export class SettlementBatches {
       if (lost?.has(held.task) === true) {
         const error = leaseLost(this.#queue, held, "its lease was lost");
         if (meansLoss(manner, held)) this.#listener.lost(held, error);
-        reject(error);
+        reject(this.#failureOf(held, error));
         continue;
       }
       if (leaseEndsAtMs > 0) held.extendUntil(leaseEndsAtMs);
@@ -186,6 +189,8 @@ export class SettlementBatches {
   }
 
   #fail(manner: Manner, batch: readonly Settlement[], error: unknown): void {
+    if (manner.verb !== "queue.extend" && hasCode(error, "UNKNOWNOUTCOME"))
+      for (const { held } of batch) this.#inDoubt.add(held);
     // A full node admits a single result by what it frees, and one bad result must not fail others.
     if (manner === withResults && (isNodeFull(error) || isUnstorable(error)))
       return this.#sendEach(batch);
@@ -196,12 +201,20 @@ export class SettlementBatches {
       // A dead task must not run again, so only its reason is given up.
       if (manner.dead === true && !sameManner(manner, bareDeath) && isDiskFull(error))
         this.#add(this.#batchOf(bareDeath), held).then(resolve, reject);
-      else if (!mustWait || held.waitsForSpace) reject(error);
+      else if (!mustWait || held.waitsForSpace) reject(this.#failureOf(held, error));
       else {
         const repeat = (): Promise<void> => this.#add(this.#batchOf(manner), held);
-        this.#listener.ackRefused(held, error, repeat).then(resolve, reject);
+        this.#listener
+          .ackRefused(held, lastRejection(error), repeat)
+          .then(resolve, (last: unknown) => reject(this.#failureOf(held, last)));
       }
     }
+  }
+
+  /** A lost lease or a refusal does not show whether an earlier settlement took effect. */
+  #failureOf(held: HeldTask, error: unknown): unknown {
+    const isUnknown = this.#inDoubt.has(held) && error instanceof TrubaError;
+    return isUnknown && !isUnstorable(error) ? unknownOutcome(error) : error;
   }
 }
 

@@ -15,6 +15,7 @@ import type {
 } from "../../protocol/verbs/requests.ts";
 import {
   type Caller,
+  type FullNodeWait,
   isDiskFull,
   isUnstorable,
   refusedCode,
@@ -83,8 +84,8 @@ export class SessionKeeper {
     data: Uint8Array,
     options?: WriteOptions,
   ): Promise<ResponseOf<"session.append">> {
-    return this.#whileFull(held, options, () =>
-      this.#write(held, "session.append", { data }, inTraceOf(held, options)),
+    return this.#whileFull(held, options, (traced) =>
+      this.#write(held, "session.append", { data }, traced),
     );
   }
 
@@ -93,8 +94,8 @@ export class SessionKeeper {
     data: Uint8Array,
     options?: WriteOptions,
   ): Promise<ResponseOf<"session.replace">> {
-    return this.#whileFull(held, options, () =>
-      this.#write(held, "session.replace", { data }, inTraceOf(held, options)),
+    return this.#whileFull(held, options, (traced) =>
+      this.#write(held, "session.replace", { data }, traced),
     );
   }
 
@@ -108,16 +109,16 @@ export class SessionKeeper {
   }
 
   delete(held: HeldSession, options?: WriteOptions): Promise<unknown> {
-    return this.#whileFull(held, options, () => {
+    return this.#whileFull(held, options, (traced) => {
       this.end(held, "deleted");
-      return this.#write(held, "session.delete", {}, inTraceOf(held, options));
+      return this.#write(held, "session.delete", {}, traced);
     });
   }
 
   store(held: HeldSession, afterMs?: number, options?: WriteOptions): Promise<StoredResponse> {
-    return this.#whileFull(held, options, () => {
+    return this.#whileFull(held, options, (traced) => {
       this.end(held, "stored");
-      return this.#write(held, "session.store", present({ afterMs }), inTraceOf(held, options));
+      return this.#write(held, "session.store", present({ afterMs }), traced);
     });
   }
 
@@ -137,11 +138,11 @@ export class SessionKeeper {
       { verb: `session.${last.how}`, request: { session, epoch, data: last.data } },
       { verb: "session.store", request: { session, epoch, afterMs } },
     ];
-    return this.#whileFull(held, undefined, () => {
+    return this.#whileFull(held, undefined, (traced) => {
       this.end(held, "stored");
       return this.#send(
         held,
-        async () => (await this.caller.atomic(requests))[1] as StoredResponse,
+        async () => (await this.caller.atomic(requests, traced))[1] as StoredResponse,
       );
     });
   }
@@ -153,8 +154,8 @@ export class SessionKeeper {
     options?: WriteOptions,
   ): Promise<unknown> {
     const written = last && { records: [last.data], replace: last.how === "replace" };
-    return this.#whileFull(held, options, () =>
-      this.#leave(held, { ...written, next: "sleep", afterMs }, inTraceOf(held, options)),
+    return this.#whileFull(held, options, (traced) =>
+      this.#leave(held, { ...written, next: "sleep", afterMs }, traced),
     );
   }
 
@@ -261,15 +262,15 @@ export class SessionKeeper {
   #whileFull<T>(
     held: HeldSession,
     options: WriteOptions | undefined,
-    write: () => Promise<T>,
+    write: (options: WriteOptions & Traced & { fullWait?: FullNodeWait }) => Promise<T>,
   ): Promise<T> {
-    const { onFull } = held;
-    if (onFull === undefined) return write();
+    const { onFull, traceparent } = held;
+    if (onFull === undefined) return write({ ...options, traceparent });
     let isRetry = false;
-    const attempt = (): Promise<T> => {
+    const attempt = (fullWait: FullNodeWait): Promise<T> => {
       if (isRetry) held.mustBeHeld();
       isRetry = true;
-      return this.caller.trackResult(write());
+      return this.caller.trackResult(write({ ...options, traceparent, fullWait }));
     };
     return this.caller.whileFull(attempt, onFull, options);
   }
@@ -431,8 +432,4 @@ export function isSessionLoss(code: string | undefined): boolean {
 export function repeatsUsedUp({ session, repeats }: DeliveredSession): TrubaError {
   const text = `session ${session} is dead: it was stored after ${repeats} deliveries, the limit of its kind; a sleep does not count`;
   return new TrubaError("REPEATLIMIT", text);
-}
-
-function inTraceOf({ traceparent }: HeldSession, options?: WriteOptions): WriteOptions & Traced {
-  return { ...options, traceparent };
 }

@@ -129,6 +129,29 @@ suite("the batching of results", () => {
       await answer();
       assert.deepEqual(await codes, [undefined, undefined]);
     });
+
+  test("results are sent apart if a full disk follows a lost response", async () => {
+    const { clock, sent, refuse, answer, codes } = await acknowledged(4);
+    await refuse("UNKNOWNOUTCOME");
+    await clock.advance(limits.clientRetryMaxMs);
+    await refuse("DISKFULL");
+    assert.deepEqual(sent, [together, together, ...apart]);
+    await answer([1]);
+    await answer();
+    assert.deepEqual(await codes, ["UNKNOWNOUTCOME", undefined]);
+  });
+});
+
+test("a fatal error is stored without its reason if a full disk follows a lost response", async () => {
+  const { clock, keeper, sent, hold, refuse, answer } = scripted();
+  const death = keeper.nack(hold(1), { dead: true, reason: "fatal" });
+  await clock.advance(0);
+  await refuse("UNKNOWNOUTCOME");
+  await clock.advance(limits.clientRetryMaxMs);
+  await refuse("DISKFULL");
+  assert.deepEqual(sent.slice(2), [{ verb: "queue.nack", tasks: [1], dead: true }]);
+  await answer();
+  await death;
 });
 
 test("isLast fails for a low feature level only once the node has caught up", () => {

@@ -65,7 +65,9 @@ export class AtomicSteps {
     const receipt = this.#receipt(keys.ofCall(call), slotOfAtomic(requests));
     try {
       const first = { verb: "workflow.receipt", request: receipt } as const;
-      await turns.persistently(() => keeper.caller.atomic([first, ...requests]));
+      await turns.persistently((fullWait) =>
+        keeper.caller.atomic([first, ...requests], { fullWait }),
+      );
     } catch (error) {
       const refusal = refusalOf(error);
       if (refusal?.index !== 0 || refusal.code !== "EXISTS") throw classifyError(error, call);
@@ -85,7 +87,9 @@ export class AtomicSteps {
     if (requests === undefined) return;
     const request = { ...this.#receipt(keys.ofCall(call), slotOfAtomic(requests)), fence: true };
     try {
-      await turns.persistently(() => keeper.caller.call("workflow.receipt", request));
+      await turns.persistently((fullWait) =>
+        keeper.caller.call("workflow.receipt", request, { fullWait }),
+      );
     } catch (error) {
       if (!(error instanceof TrubaError) || error.code !== "EXISTS") throw error;
       const done = this.#outcomeOf(call);
@@ -120,7 +124,9 @@ export class AtomicSteps {
     // The expiry must count from a time at which the record was written.
     while (turns.isStale) await turns.flush();
     const request = { ...this.#receipt(key, slot), expire: true };
-    await turns.persistently(() => keeper.caller.call("workflow.receipt", request));
+    await turns.persistently((fullWait) =>
+      keeper.caller.call("workflow.receipt", request, { fullWait }),
+    );
   }
 
   /** Writes the history record of a group whose receipt exists. */

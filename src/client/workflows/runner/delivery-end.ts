@@ -149,7 +149,9 @@ export class DeliveryEnd {
     for (let index = 0; index * partBytes < record.length; index++) {
       const data = record.subarray(index * partBytes, (index + 1) * partBytes);
       const request = { session: held.session, epoch: held.epoch, index, data };
-      await turns.persistently(() => host.keeper.caller.call("workflow.carry", request));
+      await turns.persistently((fullWait) =>
+        host.keeper.caller.call("workflow.carry", request, { fullWait }),
+      );
     }
   }
 

@@ -15,7 +15,7 @@ import type {
 } from "../../../protocol/verbs/requests.ts";
 import type { RunningStep } from "../../../protocol/results/workflow-results.ts";
 import type { DeliveredRun, RunSignal } from "../../../protocol/verbs/workflow-fields.ts";
-import { type Caller, refusedCode } from "../../caller.ts";
+import { type Caller, type FullNodeWait, refusedCode } from "../../caller.ts";
 import type { HeldSession } from "../../sessions/held-session.ts";
 import type { SessionKeeper } from "../../sessions/session-keeper.ts";
 import { Unstored } from "../../sessions/next-operation.ts";
@@ -175,7 +175,7 @@ export class Turns {
   }
 
   /** Repeats a write for as long as the node is full. Rejects with `Unstored` if it is invalid. */
-  persistently<T>(write: () => Promise<T>): Promise<T> {
+  persistently<T>(write: (fullWait: FullNodeWait) => Promise<T>): Promise<T> {
     return this.#keeper.recordStep(() => this.#caller.whileFull(write, this.#onFull, this.#held));
   }
 
@@ -261,10 +261,11 @@ export class Turns {
     // A notice that arrives from now on may be newer than the response.
     this.isStale = false;
     try {
-      const [answer, ...responses] = await this.persistently(async () => {
+      const [answer, ...responses] = await this.persistently(async (fullWait) => {
         this.#held.mustBeHeld();
-        if (requests.length > 1) return this.#caller.trackResult(this.#caller.atomic(requests));
-        const turn = this.#caller.call("workflow.turn", request);
+        if (requests.length > 1)
+          return this.#caller.trackResult(this.#caller.atomic(requests, { fullWait }));
+        const turn = this.#caller.call("workflow.turn", request, { fullWait });
         this.#inFlight = turn;
         // The node releases the runs of a closed client by itself.
         if (this.hasUnwritten || (end.next ?? "release") !== "release") this.resultWaits();
