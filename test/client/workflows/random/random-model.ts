@@ -119,13 +119,10 @@ export class Model {
     return call;
   }
 
-  /** A cancel takes over a call of an earlier pass. */
+  /** A cancel takes over a call of an earlier pass. No code awaits it. */
   adopt({ type, key, leaf, path, scope: { undoesUnfinished } }: ModelCall): void {
-    this.#ask(
-      type,
-      { leaf, path, scope: { ...this.#run, undoesUnfinished } },
-      Number(key.split(" ")[1]),
-    );
+    const scope = { ...this.#run, undoesUnfinished };
+    this.#ask(type, { leaf, path, scope }, Number(key.split(" ")[1])).promise.catch(() => {});
   }
 
   /** Whether a scope or a rollback has begun to stop this call. */

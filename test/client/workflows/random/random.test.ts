@@ -67,6 +67,15 @@ test("output, tasks and going back are interrupted at every write", async () => 
   await playRound((play) => playSeed(2, play, { is: "all", of: calls }, [0]));
 });
 
+test("a cancel after going back reaches a failed child that the code has not started again", async () => {
+  const calls: Program[] = [
+    { is: "step", name: "a", ms: 0, fails: 0 },
+    { is: "sleep", ms: 30 },
+    { is: "child", name: "a", body: { is: "throw" } },
+  ];
+  await playRound((play) => playSeed(2, play, { is: "sequence", of: calls }, [0]));
+});
+
 suite("workflows that are interrupted at a rare moment", () => {
   const step: Program = { is: "step", name: "a", ms: 0, fails: 0 };
   const far: Program = { is: "atomic", name: "a", queue: "far" };
