@@ -27,7 +27,10 @@ export interface HandlerSettings {
   readonly delayMs: number;
 }
 
-/** A handler's state, and this node's counters since it started. */
+/** A long run of work that the handler rejects with such a status looks exactly like an outage. */
+const unavailableAdvice =
+  "; if the handler is up and rejects only this work, it must respond with 500, or the rest waits";
+
 /** A request failed for a reason unrelated to its task or session, so it uses up no attempt. */
 export class HandlerDown extends Error {
   /** The minimum delay before the work is due again; `undefined` for the normal back-off. */
@@ -109,8 +112,8 @@ export class RemoteHandler {
         throw error;
       }
       const retryAfterMs = retryAfterOf(error);
-      if (this.breaker.failed(sent, { trouble, retryAfterMs, reason: reasonOf(error) }))
-        throw error;
+      const reason = reasonOf(error) + (trouble === "unavailable" ? unavailableAdvice : "");
+      if (this.breaker.failed(sent, { trouble, retryAfterMs, reason })) throw error;
       // An open breaker already delays delivery, so skip the back-off and keep the work's order.
       throw new HandlerDown(error, this.breaker.isOpen ? retryAfterMs : undefined);
     } finally {
