@@ -189,6 +189,7 @@ export class Cluster implements ClusterPort, HostWorld {
   ranTask(host: Host): void {
     const { node } = host;
     if (node === undefined || this.#violation !== undefined) return;
+    host.damagedPartitions = [...node.damaged.keys()];
     this.joined.look(host, node);
     this.upgrades?.look(host, node);
     this.checks.look(host, node);
@@ -203,7 +204,11 @@ export class Cluster implements ClusterPort, HostWorld {
       const damage = [...node.damaged.values(), ...node.retired].find(
         ({ partition, replica }) => partition === copy.partition && replica === copy.replica,
       )?.reason;
-      if (damage !== undefined && !host.doubtful)
+      if (
+        damage !== undefined &&
+        !host.doubtful &&
+        !host.damagedPartitions.includes(copy.partition)
+      )
         this.violate(
           new SimulationError(
             `P7: host ${host.number} retired its undamaged replica of partition ${copy.partition}: ${damage}`,

@@ -74,6 +74,11 @@ export class Host {
   rotsAtStart = 0;
   /** Its disk was damaged since the node opened: any replica may be retired, even a newer one. */
   doubtful = false;
+  /**
+   * The partitions whose damaged replica was still on its disk when it last ran. A damaged log
+   * does not prove its replica's id, so a successor that the roster already names is retired too.
+   */
+  damagedPartitions: readonly number[] = [];
   /** A disk fault was injected into this process, so it is allowed to stop itself. */
   troubled = false;
   readonly #world: HostWorld;

@@ -148,7 +148,7 @@ async function damage({ cluster, world, counts }: Scene, host: MemberHost): Prom
     // A segment that is about to become a spare belongs to the log's rules.
     else if (!path.endsWith(".val") && chance(random, 0.2)) files.truncateFile(path, length >> 1);
   }
-  await requireValues(cluster);
+  await requireValues(cluster, host.node);
   await cluster.until(
     "the damage is repaired",
     () => values.status.damaged + values.unreadable.count === 0,

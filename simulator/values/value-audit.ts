@@ -10,7 +10,7 @@ import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { referringTables } from "../../src/machines/threshold.ts";
 import type { Node } from "../../src/node/node.ts";
 import type { Partition } from "../../src/partition/partition.ts";
-import type { Reference } from "../../src/values/reference.ts";
+import { type Reference, referenceKey } from "../../src/values/reference.ts";
 import { eachReferenceOfRow } from "../../src/values/row-values.ts";
 import type { DrawnLimits } from "../cluster/small-limits.ts";
 import { Violation } from "../cluster/violation.ts";
@@ -47,21 +47,35 @@ export function referencesOf({ state }: Partition): Reference[] {
   return references;
 }
 
-/** Reads all values of a node. Resolves with whether it could. Rejects with Violation. */
-export async function auditValues({ replicas, identity }: Node): Promise<boolean> {
+/**
+ * Reads all values of a node. Resolves with whether it could. Rejects with Violation. If its files
+ * were damaged, a value that is overwritten during the audit may have no intact copy left.
+ */
+export async function auditValues(
+  { replicas, identity }: Node,
+  { hasDamage = false } = {},
+): Promise<boolean> {
   const audits = replicas.map(async (replica) => {
     const { id, answers } = replica;
     const references = referencesOf(replica);
     const { answer, reads } = answers.collect(() =>
       references.map((reference) => answers.copy(reference, "entry", reference.position)),
     );
+    let damage: (string | undefined)[] = [];
+    if (hasDamage)
+      reads?.completeWith((damageOf) => (damage = answer.map((bytes) => damageOf([bytes]))));
     try {
       await reads?.resolve(answer);
     } catch (error) {
       if (error instanceof TrubaError && error.code === "NOQUORUM") return false;
       throw new Violation(id, `Values: on ${identity.name}, ${errorText(error)}`);
     }
-    const wrong = references.find((each, at) => checksum(must(answer[at])) !== each.checksum);
+    const live = new Set(hasDamage ? referencesOf(replica).map((each) => referenceKey(each)) : []);
+    const lost = references.findIndex((each, at) => damage[at] && live.has(referenceKey(each)));
+    if (lost >= 0) throw new Violation(id, `Values: on ${identity.name}, ${damage[lost]}`);
+    const wrong = references.find(
+      (each, at) => damage[at] === undefined && checksum(must(answer[at])) !== each.checksum,
+    );
     if (wrong === undefined) return true;
     throw new Violation(id, `Values: ${identity.name} has wrong bytes of entry ${wrong.position}`);
   });
@@ -73,10 +87,12 @@ interface AuditedWorld {
   readonly pass: (ms: number) => Promise<void>;
 }
 
-/** Throws Violation. */
-export async function requireValues({ nodes, pass }: AuditedWorld): Promise<void> {
+/** `damaged` is a node whose files were just damaged. Throws Violation. */
+export async function requireValues({ nodes, pass }: AuditedWorld, damaged?: Node): Promise<void> {
   const state = { isDone: false };
-  const audits = Promise.all(nodes().map(auditValues)).finally(() => (state.isDone = true));
+  const audits = Promise.all(
+    nodes().map((node) => auditValues(node, { hasDamage: node === damaged })),
+  ).finally(() => (state.isDone = true));
   audits.catch(() => {});
   for (let waitedMs = 0; !state.isDone; waitedMs += 10) {
     if (waitedMs > 60_000) throw new Violation(-1, "liveness: a read of values never ends");

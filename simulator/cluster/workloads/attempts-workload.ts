@@ -9,6 +9,7 @@
  */
 import { must } from "../../../src/base/assert.ts";
 import { supports } from "../../../src/base/feature-level.ts";
+import { limits } from "../../../src/base/limits.ts";
 import { delay } from "../../../src/base/time/clock.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { type Random, chance, randomBelow } from "../../../src/base/random.ts";
@@ -39,8 +40,9 @@ import { Violation } from "../violation.ts";
 const names = ["posted", "worked"] as const;
 const delayMs = 100;
 const jobEveryMs = 200;
-/** The time limit for a good job, from its submission or the end of the last outage. */
+/** The time limit for a good job behind one burst, from its submission or the last outage. */
 const goodMaxMs = 45_000;
+const burstCount = 6;
 const poisonMaxMs = 240_000;
 
 export function attemptsSwarm(swarm: Swarm): Swarm {
@@ -110,10 +112,13 @@ export class AttemptsWorkload {
         throw violation("A2", job, `is dead with the reason ${reason}`);
       this.#open.delete(job);
     }
+    // Each further job that gets 503 takes a probe of its own.
+    const rejected = [...this.#open].filter(({ nature }) => nature === "unavailable").length;
+    const maxMs = goodMaxMs + Math.max(0, rejected - burstCount) * limits.probeMaxMs;
     for (const job of this.#open) {
       const waitedMs = nowMs - Math.max(job.enteredMs, this.#handler.downUntilMs);
       if (job.isDone) this.#open.delete(job);
-      else if (!isPoison(job) && waitedMs > goodMaxMs)
+      else if (!isPoison(job) && waitedMs > maxMs)
         throw violation("A3", job, `has waited ${waitedMs} ms for a handler that works`);
       else if (nowMs > calmAtMs + poisonMaxMs) throw violation("A2", job, "is not dead");
     }
@@ -130,7 +135,11 @@ export class AttemptsWorkload {
       const draw = this.#isInjectingFaults ? randomBelow(random, 100) : Infinity;
       // Six bad jobs in a row open a breaker, and twenty good ones meet the rate limit.
       const [nature, count]: [Nature, number] =
-        draw < 12 ? (draw < 2 ? [poison, 6] : [draw < 6 ? poison : "slow", 1]) : ["good", 1];
+        draw < 12
+          ? draw < 2
+            ? [poison, burstCount]
+            : [draw < 6 ? poison : "slow", 1]
+          : ["good", 1];
       const { node, clock } = pick(random, machines);
       if (node === undefined) continue;
       for (let i = draw === 99 ? 20 : count; i > 0; i--)
