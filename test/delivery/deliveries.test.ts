@@ -234,7 +234,7 @@ suite("handlers over HTTP: sessions", () => {
     await start(5);
     for (let i = 0; i < 5; i++) (await here.next()).response.writeHead(503).end();
     await until(() => here.deliveries.status()[0]?.up === false, "the breaker is open");
-    assert.equal(here.deliveries.status()[0]?.reason, "the handler answered 503");
+    assert.match(here.deliveries.status()[0]?.reason ?? "", /^the handler answered 503; /);
     await start(20);
     const probe = await here.next();
     assert.deepEqual(here.inbox, []);
