@@ -27,8 +27,8 @@ export interface HandlerSettings {
   readonly delayMs: number;
 }
 
-/** A long run of work that the handler rejects with such a status looks exactly like an outage. */
-const unavailableAdvice =
+/** The breaker cannot tell an outage from many tasks in a row that each get a 503 or a 429. */
+const rejectionAdvice =
   "; if the handler is up and rejects only this work, it must respond with 500, or the rest waits";
 
 /** A request failed for a reason unrelated to its task or session, so it uses up no attempt. */
@@ -112,7 +112,7 @@ export class RemoteHandler {
         throw error;
       }
       const retryAfterMs = retryAfterOf(error);
-      const reason = reasonOf(error) + (trouble === "unavailable" ? unavailableAdvice : "");
+      const reason = reasonOf(error) + (error instanceof FailedReply ? rejectionAdvice : "");
       if (this.breaker.failed(sent, { trouble, retryAfterMs, reason })) throw error;
       // An open breaker already delays delivery, so skip the back-off and keep the work's order.
       throw new HandlerDown(error, this.breaker.isOpen ? retryAfterMs : undefined);

@@ -147,16 +147,17 @@ for (const source of ["tasks", "sessions"] as const) {
       });
     }
 
-    test("work that gets more 503s than a probe can pass is reported, and a 500 frees the rest", async () => {
-      await using work = await workWorld(source, 1);
-      work.serve((text) => (text === "bad" ? 503 : 200));
-      await work.add(...Array<string>(100).fill("bad"));
-      await until(() => !work.status().up, "they have opened the breaker");
-      assert.match(must(work.status().reason), /answered 503.*respond with 500/);
-      await work.add("good");
-      work.serve((text) => (text === "bad" ? 500 : 200));
-      await until(() => work.done.length === 1 && work.status().up, "the good job is done");
-    });
+    for (const code of [503, 429])
+      test(`if 100 jobs in a row get ${code}, the status advises 500, which frees the rest`, async () => {
+        await using work = await workWorld(source, 1);
+        work.serve((text) => (text === "bad" ? code : 200));
+        await work.add(...Array<string>(100).fill("bad"));
+        await until(() => !work.status().up, "they have opened the breaker");
+        assert.match(must(work.status().reason), new RegExp(`answered ${code}.*respond with 500`));
+        await work.add("good");
+        work.serve((text) => (text === "bad" ? 500 : 200));
+        await until(() => work.done.length === 1 && work.status().up, "the good job is done");
+      });
 
     test("cancelling the work aborts its request", async () => {
       await using work = await workWorld(source, 1);

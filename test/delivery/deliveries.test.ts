@@ -234,7 +234,10 @@ suite("handlers over HTTP: sessions", () => {
     await start(5);
     for (let i = 0; i < 5; i++) (await here.next()).response.writeHead(503).end();
     await until(() => here.deliveries.status()[0]?.up === false, "the breaker is open");
-    assert.match(here.deliveries.status()[0]?.reason ?? "", /^the handler answered 503; /);
+    assert.equal(
+      here.deliveries.status()[0]?.reason,
+      "the handler answered 503; if the handler is up and rejects only this work, it must respond with 500, or the rest waits",
+    );
     await start(20);
     const probe = await here.next();
     assert.deepEqual(here.inbox, []);
