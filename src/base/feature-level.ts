@@ -8,9 +8,9 @@
 export const firstLevel = 1;
 
 /** The highest level that this version supports. */
-export const maxLevel = 4;
+export const maxLevel = 5;
 
-export type Level = 1 | 2 | 3 | typeof maxLevel;
+export type Level = 1 | 2 | 3 | 4 | typeof maxLevel;
 
 /**
  * The level that added each feature. A released level never changes. A whole verb or operation

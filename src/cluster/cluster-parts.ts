@@ -82,8 +82,7 @@ interface ClusterRoute {
 
 /** These members are documented at `Node`. */
 export interface ClusterNode {
-  /** Whether a standalone node stays at the feature level of its data. */
-  readonly keepsLevel?: boolean;
+  readonly minLevel: number;
   readonly identity: {
     readonly clusterId: string;
     readonly clusterName: string;

@@ -74,7 +74,7 @@ export class LocalReplicas {
     // committing its first roster and writing `node.json`, and then that roster's level applies.
     const first = must(this.#node.partitions[0]);
     const logged = first.stack.members;
-    const ownLevel = this.#node.keepsLevel === true ? first.level : this.#node.build.maxLevel;
+    const ownLevel = Math.max(first.level, this.#node.minLevel);
     const level = logged.version > 0 ? levelOf(readRoster(logged.text)) : ownLevel;
     const { expected, wasRestored } = this.#node.identity;
     const isSpread =

@@ -76,7 +76,8 @@ export type { NodeOptions } from "./start/node-start.ts";
 export class Node {
   readonly identity: Identity;
   readonly build: Build;
-  readonly keepsLevel: boolean;
+  /** A standalone node raises its data to this feature level when it starts. */
+  readonly minLevel: number;
   readonly wal: Wal;
   readonly values: ValueStore;
   readonly startedMs: number;
@@ -135,10 +136,8 @@ export class Node {
     this.#directory = directory;
     this.identity = directory.identity;
     this.build = ownBuild(options);
-    this.keepsLevel =
-      options.keepsLevel === true &&
-      !directory.isNew &&
-      levelOfFormat(this.identity) < this.build.maxLevel;
+    const keepsLevel = options.keepsLevel === true && !directory.isNew;
+    this.minLevel = keepsLevel ? levelOfFormat(this.identity) : this.build.maxLevel;
     this.wal = wal;
     this.inbox = database?.database.inbox;
     this.backups = new Backups({ ...environment, clock }, this, directory.path);

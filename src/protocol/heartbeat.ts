@@ -42,7 +42,7 @@ export const heartbeat = {
     example: "9f2c41d07be35a68c1d4e0f7a2b6c893",
   }),
   ready: flag("whether this node accepts writes"),
-  level: count("the feature level that this node has applied", { example: 4 }),
+  level: count("the feature level that this node has applied", { example: 5 }),
   schema: text(
     "with a log in PostgreSQL: the schema whose inbox accepts pushes with tx",
   ).optional(),

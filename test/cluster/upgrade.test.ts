@@ -34,12 +34,12 @@ const levels = (...machines: Machine[]) =>
   machines.flatMap(({ node }) => node.partitions.map(({ level }) => level)).join("");
 
 const releasedCounts = (needed: number[]) =>
-  [1, 2, 3].map((level) => needed.filter((each) => each === level).length);
+  [1, 2, 3, 4].map((level) => needed.filter((each) => each === level).length);
 
 suite("feature levels", () => {
   test("a new cluster starts at the highest feature level", async () => {
     const { a, b, c } = await threeNodes();
-    assert.equal(levels(a, b, c), "444444");
+    assert.equal(levels(a, b, c), "555555");
     assert.equal(upgradeNotice(c.node), undefined);
   });
 
@@ -49,11 +49,11 @@ suite("feature levels", () => {
     assert.equal(levels(a), "11");
     a.kill();
     await a.start();
-    assert.equal(levels(a), "44");
+    assert.equal(levels(a), "55");
     await world.time.drive(execute(must(a.node.partitions[0]), levelOperation(1)));
     await world.time.drive(a.node.checkpoint());
     a.kill();
-    assert.equal(levels(await a.start(old)), "44");
+    assert.equal(levels(await a.start(old)), "55");
   });
 
   test("a cluster can be rolled back until the upgrade is finished", async () => {
@@ -66,18 +66,18 @@ suite("feature levels", () => {
     assert.match(must(upgradeNotice(b.node)), /upgrade c, then run/);
     await assert.rejects(finish(), { code: "BADCHANGE", message: /c runs version 0.9/ });
     await restart(c);
-    assert.deepEqual([await finish(), await finish()], [4, 4]);
-    await world.within(1_000, () => levels(a, b, c) === "444444");
+    assert.deepEqual([await finish(), await finish()], [5, 5]);
+    await world.within(1_000, () => levels(a, b, c) === "555555");
     assert.equal(await b.get("key"), "rolled back");
     await world.pass(200);
-    await assert.rejects(restart(c, old), { code: "BADCONFIG", message: /feature level 4/ });
+    await assert.rejects(restart(c, old), { code: "BADCONFIG", message: /feature level 5/ });
   });
 
   test("a cluster at level 2 keeps its features, and rejects those of level 3 until it is raised", async () => {
     const released = { ...old, maxLevel: 2 };
     const { world, a, b, c, restart, finish } = await oldCluster(released);
     for (const machine of [a, b]) await restart(machine);
-    await assert.rejects(finish(), { code: "BADCHANGE", message: /level 4; c runs version 0.9/ });
+    await assert.rejects(finish(), { code: "BADCHANGE", message: /level 5; c runs version 0.9/ });
     await restart(c);
     const start = { workflow: "w", id: "1", create: true };
     await world.time.drive(a.node.requests.call("workflow.start", start, { owner: detached }));
@@ -88,10 +88,10 @@ suite("feature levels", () => {
       message: /needs feature level 3, and the cluster is at level 2/,
     });
     assert.equal(levels(a, b, c), "222222");
-    assert.equal(await finish(), 4);
-    await world.within(1_000, () => levels(a, b, c) === "444444");
+    assert.equal(await finish(), 5);
+    await world.within(1_000, () => levels(a, b, c) === "555555");
     await world.pass(200);
-    await assert.rejects(restart(c, released), { code: "BADCONFIG", message: /feature level 4/ });
+    await assert.rejects(restart(c, released), { code: "BADCONFIG", message: /feature level 5/ });
   });
 
   test("a replica that has not applied a finished upgrade asks its clients to retry", async () => {
@@ -99,34 +99,38 @@ suite("feature levels", () => {
     for (const machine of [a, b, c]) await restart(machine);
     const options = { owner: detached };
     await world.time.drive(a.node.requests.call("queue.create", { queue: "q" }, options));
-    await world.time.drive(a.node.cluster.agreeOnLevel({ level: 4, without: [] }));
+    await world.time.drive(a.node.cluster.agreeOnLevel({ level: 5, without: [] }));
     assert.equal(levels(a), "22");
     const request = { queue: "q", payload: Buffer.of(1), key: "k" };
     const push = () => world.time.drive(a.node.requests.call("queue.push", request, options));
     await assert.rejects(push(), { code: "LOADING", retryable: true });
-    await world.within(2_000, () => levels(a) === "44");
+    await world.within(2_000, () => levels(a) === "55");
     assert.equal((await push()).duplicate, false);
   });
 
-  test("a cluster at level 3 keeps its features, and can be rolled back until it is raised", async () => {
-    const released = { ...old, maxLevel: 3 };
-    const { world, a, b, c, restart, finish } = await oldCluster(released);
-    for (const machine of [a, b, c]) await restart(machine);
-    await restart(c, released);
-    await assert.rejects(finish(), { code: "BADCHANGE", message: /level 4; c runs version 0.9/ });
-    const push = { queue: "default", payload: Buffer.of(1), key: "k" };
-    await world.time.drive(a.node.requests.call("queue.push", push, { owner: detached }));
-    assert.equal(levels(a, b, c), "333333");
-    await restart(c);
-    assert.equal(await finish(), 4);
-    await world.within(1_000, () => levels(a, b, c) === "444444");
-    await world.pass(200);
-    await assert.rejects(restart(c, released), { code: "BADCONFIG", message: /feature level 4/ });
-  });
+  for (const level of [3, 4])
+    test(`a cluster at level ${level} keeps its features, and can be rolled back until it is raised`, async () => {
+      const released = { ...old, maxLevel: level };
+      const { world, a, b, c, restart, finish } = await oldCluster(released);
+      for (const machine of [a, b, c]) await restart(machine);
+      await restart(c, released);
+      await assert.rejects(finish(), { code: "BADCHANGE", message: /level 5; c runs version 0.9/ });
+      const push = { queue: "default", payload: Buffer.of(1), key: "k" };
+      await world.time.drive(a.node.requests.call("queue.push", push, { owner: detached }));
+      assert.equal(levels(a, b, c), String(level).repeat(6));
+      await restart(c);
+      assert.equal(await finish(), 5);
+      await world.within(1_000, () => levels(a, b, c) === "555555");
+      await world.pass(200);
+      await assert.rejects(restart(c, released), { code: "BADCONFIG", message: /feature level 5/ });
+    });
 
   test("the released feature levels get no new operations or features", () => {
-    assert.deepEqual(releasedCounts(Object.values(operationCodes).map(levelOfCode)), [53, 18, 17]);
-    assert.deepEqual(releasedCounts(Object.values(featureLevels)), [0, 12, 31]);
+    assert.deepEqual(
+      releasedCounts(Object.values(operationCodes).map(levelOfCode)),
+      [53, 18, 17, 16],
+    );
+    assert.deepEqual(releasedCounts(Object.values(featureLevels)), [0, 12, 31, 41]);
   });
 
   test("a dead member blocks the upgrade unless it is skipped", async () => {
@@ -150,7 +154,7 @@ suite("feature levels", () => {
     );
     c.kill();
     world.network.healAll();
-    await assert.rejects(c.start(old), /feature level 4/);
+    await assert.rejects(c.start(old), /feature level 5/);
   });
 
   test("skipping a name does not skip a running instance of that name", () => {
@@ -164,9 +168,9 @@ suite("feature levels", () => {
   test("the leaders complete an interrupted upgrade", async () => {
     const { world, a, b, c, restart } = await oldCluster();
     for (const machine of [a, b, c]) await restart(machine);
-    await world.time.drive(a.node.cluster.agreeOnLevel({ level: 4, without: [] }));
+    await world.time.drive(a.node.cluster.agreeOnLevel({ level: 5, without: [] }));
     a.kill();
-    await world.within(5_000, () => levels(b, c) === "4444");
+    await world.within(5_000, () => levels(b, c) === "5555");
   });
 
   test("rejects operations and fields of a higher feature level before they enter the log", async () => {
@@ -202,9 +206,9 @@ suite("feature levels", () => {
   test("a node stops at a feature level that it does not support", async () => {
     const world = new Machines();
     const a = await world.machine("a").start();
-    await assert.rejects(world.time.drive(execute(must(a.node.partitions[0]), levelOperation(5))));
+    await assert.rejects(world.time.drive(execute(must(a.node.partitions[0]), levelOperation(6))));
     a.kill();
-    await assert.rejects(a.start(), { code: "DATAVERSION", message: /feature level 5/ });
+    await assert.rejects(a.start(), { code: "DATAVERSION", message: /feature level 6/ });
   });
 
   test("the handshake announces version 0.4.0 only at feature level 1", () => {

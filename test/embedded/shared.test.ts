@@ -121,6 +121,8 @@ suite("a shared directory", () => {
   for (const [release, level] of [
     ["0.4.0", 1],
     ["0.5.0", 2],
+    ["0.6.0", 3],
+    ["0.7.0", 4],
   ] as const)
     test(`data of ${release} keeps its feature level until finishUpgrade`, async () => {
       using folder = new Folder();
@@ -136,7 +138,8 @@ suite("a shared directory", () => {
       assert.equal(await levelOf(other), level);
       assert.match(folder.warnings.join(), /call db\.finishUpgrade\(\)/);
       const read = (name: string): string => fs.readFileSync(join(folder.path, name), "utf8");
-      assert.match(read("owner.json") + read("node.json"), /^\{"pid".*\n\{"format":1/);
+      const files = level < 4 ? /^\{"pid".*\n\{"format":1/ : /^\{"format":3/;
+      assert.match(read("owner.json") + read("node.json"), files);
       assert.deepEqual(await other.finishUpgrade(), { level: maxLevel });
       assert.match(read("owner.json") + read("node.json"), /^\{"format":3/);
       await owner.close();

@@ -34,9 +34,10 @@ suite("cluster: joining", () => {
       [{ partitions: 8 }, /partitions is 2 .* configured with 8/],
       [{ clusterName: "Other" }, /clusterName is Truba .* configured with Other/],
       [{ name: "first" }, /has a member named first/],
-      [{ maxLevel: 1 }, /feature level 4, .* install version 1.0/],
-      [{ maxLevel: 2 }, /feature level 4, .* install version 1.0/],
-      [{ maxLevel: 3 }, /feature level 4, .* install version 1.0/],
+      [{ maxLevel: 1 }, /feature level 5, .* install version 1.0/],
+      [{ maxLevel: 2 }, /feature level 5, .* install version 1.0/],
+      [{ maxLevel: 3 }, /feature level 5, .* install version 1.0/],
+      [{ maxLevel: 4 }, /feature level 5, .* install version 1.0/],
       [{ cluster: { secret: "wrong" } }, /this node sent a different one/],
     ] as const)
       await assert.rejects(world.join("b", options), { code: "BADCONFIG", message });

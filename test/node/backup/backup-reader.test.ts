@@ -94,9 +94,9 @@ suite("the backup reader", () => {
   test("rejects a newer format or feature level, a bad header, and a file that is not a backup", async () => {
     const backup = await sample();
     const code = "DATAVERSION";
-    assert.throws(() => read(withHeader(backup, { level: 5 })), {
+    assert.throws(() => read(withHeader(backup, { level: 6 })), {
       code,
-      message: /level 5.*newer/,
+      message: /level 6.*newer/,
     });
     for (const partitions of [0, 1.5, 1_025, "2"])
       assert.throws(() => read(withHeader(backup, { partitions })), /header's partitions/);

@@ -75,12 +75,12 @@ suite("a restore onto members", () => {
   test("a restore onto members keeps the backup's feature level, but has at least level 2", async () => {
     const world = new Machines();
     const levels: unknown[] = [];
-    for (const maxLevel of [1, 2, 3, 4]) {
+    for (const maxLevel of [1, 2, 3, 4, 5]) {
       const options = { chunks: [await firstBackup({ maxLevel })], members: membersOf("ab", "a") };
       const { identity } = await restoreOn(world, world.machine("a"), options);
       levels.push(identity.membership?.roster.level);
     }
-    assert.deepEqual(levels, [2, 2, 3, 4]);
+    assert.deepEqual(levels, [2, 2, 3, 4, 5]);
   });
 
   test("restores with any different input get different restore ids", async () => {
