@@ -1,4 +1,4 @@
-/** Histories to which workers of version 0.5.0 have added. `npm run test:long` runs real ones. */
+/** Histories to which workers of version 0.5.0 have added. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SeededRandom } from "../../../src/base/seeded-random.ts";

@@ -11,10 +11,9 @@ import { pathToFileURL } from "node:url";
 import { parseArgs } from "node:util";
 import type { Evidence } from "../../../simulator/ledger/evidence.ts";
 import { LedgerCheck } from "../../../simulator/ledger/ledger-check.ts";
-import { partsOf, type Plan, randomPlan } from "../../../simulator/ledger/program.ts";
+import { type Plan, randomPlan } from "../../../simulator/ledger/program.ts";
 import { shrink } from "../../../simulator/ledger/smaller-plans.ts";
 import { must } from "../../../src/base/assert.ts";
-import { TrubaError } from "../../../src/base/errors.ts";
 import { maxLevel } from "../../../src/base/feature-level.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { chance } from "../../../src/base/random.ts";
@@ -38,13 +37,6 @@ const released = (await import(pathToFileURL(source).href)) as { Truba: typeof T
 const libraries = { old: released.Truba, new: Truba };
 const crashesMaxCount = 12;
 
-/** The other properties rest on dry runs and on rules 3. */
-const holdsBeforeUpgrade = new Set([
-  "a run is blocked",
-  "a run does not end",
-  "an item is refunded twice",
-]);
-
 async function play(plan: Plan, level: number): Promise<Evidence> {
   const clock = new VirtualClock();
   const random = new SeededRandom(plan.seed + 2);
@@ -54,7 +46,6 @@ async function play(plan: Plan, level: number): Promise<Evidence> {
   const check = new LedgerCheck();
   const workers: WorkerProcess[] = [];
   const written = { old: new Set<string>(), new: new Set<string>() };
-  let oldRecords = "";
 
   const startWorker = (version: keyof typeof libraries): void => {
     const crash = (): void => {
@@ -67,15 +58,12 @@ async function play(plan: Plan, level: number): Promise<Evidence> {
       delivered: ({ run }) => check.note(`the ${version} worker takes ${run?.id}`),
       write([first], send) {
         if (first?.verb !== "workflow.turn" || first.request.records === undefined) return send();
-        if (version === "old") oldRecords += Buffer.concat(first.request.records).toString();
         written[version].add(first.request.session);
         const crashes = workers.length <= crashesMaxCount && chance(random, 0.25);
         return crashes ? send().finally(crash) : send();
       },
     });
     workers.push(worker);
-    // Without rules 3, only a restart may end a step that hangs.
-    if (version === "old" || level < maxLevel) clock.after(60_000 + clock.monotonicMs(), crash);
     const own = new libraries[version](worker.channel, { ...seams, clock: worker.clock });
     check.workOnRuns(own, { clock: worker.clock, mayHaveLost: () => true });
   };
@@ -84,8 +72,7 @@ async function play(plan: Plan, level: number): Promise<Evidence> {
   check.workOnTasks(db, { clock, mayHaveLost: () => true });
   startWorker("old");
   startWorker("new");
-  const persist = level === maxLevel ? <T>(send: () => Promise<T>) => send() : withoutDryRuns;
-  const played = check.play("r", plan, { db, clock, isInstant: true, persist });
+  const played = check.play("r", plan, { db, clock, isInstant: true, persist: (send) => send() });
   let evidence: Evidence | void = undefined;
   while (evidence === undefined) {
     const advanced = clock.advance(500 + clock.monotonicMs() / 4);
@@ -97,56 +84,7 @@ async function play(plan: Plan, level: number): Promise<Evidence> {
   // The other version may have continued the run before the operator saw it blocked.
   for (const { message } of evidence.reports)
     if (message.includes("history has")) evidence.violate("a run is blocked", message);
-  for (const property of evidence.violations.keys())
-    if (
-      level === maxLevel
-        ? isAsReleased(property, evidence, oldRecords)
-        : !holdsBeforeUpgrade.has(property)
-    )
-      evidence.violations.delete(property);
   return evidence;
-}
-
-/** Whether the violation may be what version 0.6.0 does by itself. */
-function isAsReleased(property: string, evidence: Evidence, oldRecords: string): boolean {
-  const { retries, rolledBack, story, violations } = evidence;
-  const wentBackAt = retries.find(({ from }) => from !== undefined)?.at ?? Infinity;
-  const oldWentBack = story.slice(wentBackAt).some((line) => line.includes("old worker takes"));
-  // Only a new worker keeps the key of a failed task, so the dry run warns of a new one.
-  const isWarnedTask =
-    must(violations.get(property)).includes("task") &&
-    retries
-      .flatMap(({ listed }) => listed)
-      .some(({ type, state, key }) => type === "task" && state !== "done" && key === "new");
-  const oldStopped = /"(stop|cancel|undo)"|"type":"scope"[^}]*"(error|done)"/.test(oldRecords);
-  const excuses: Record<string, boolean> = {
-    // Going back cuts old records as before. The dry run is still judged, so it must list them.
-    "an item is paid twice": wentBackAt < Infinity || isWarnedTask,
-    "a dry run is wrong about a key": isWarnedTask,
-    "a key has two items": oldWentBack,
-    "an item gets another's result": oldWentBack,
-    "an effect is neither undone nor reported": oldStopped || rolledBack.size > 0,
-    "an error loses its class or status": true,
-  };
-  return excuses[property] === true;
-}
-
-/** Leaves out what a program for version 0.6.0 cannot do. */
-function planForBoth(seed: number): Plan {
-  const plan = randomPlan(seed, []);
-  for (const part of partsOf(plan.program)) {
-    Reflect.deleteProperty(part, "reusesValue");
-    if (part.is === "task") Reflect.deleteProperty(part, "undoUnfinished");
-  }
-  return plan;
-}
-
-/** The operator takes an error that is returned for a refusal, and tries the retry all the same. */
-function withoutDryRuns<T>(send: () => Promise<T>): Promise<T> {
-  return send().catch((error: unknown) => {
-    if (error instanceof TrubaError && error.code === "NOTSUPPORTED") return error as T;
-    throw error;
-  });
 }
 
 using _ = keepAlive();
@@ -154,7 +92,7 @@ const shared = { before: 0, after: 0 };
 const [first, count] = [Number(values.seed), Number(values.programs)];
 for (let seed = first; seed < first + count; seed++) {
   const level = maxLevel - (seed % 2);
-  const evidence = await play(planForBoth(seed), level);
+  const evidence = await play(randomPlan(seed), level);
   shared[level === maxLevel ? "after" : "before"] += evidence.counts.get("shared") ?? 0;
   for (const [property, detail] of evidence.violations) {
     console.log(`violation: --seed ${seed}: ${property}: ${detail}`);

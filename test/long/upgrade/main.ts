@@ -7,7 +7,7 @@
  *
  *     npm run build && node --import tsx test/long/upgrade/main.ts
  *
- * `--commit` names an earlier release, from 0.5.0 on, and `--release` a clone that is built already.
+ * `--release` names a clone of the release that is built already.
  */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
@@ -17,7 +17,6 @@ import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { parseArgs } from "node:util";
 import { must } from "../../../src/base/assert.ts";
-import { supports } from "../../../src/base/feature-level.ts";
 import type * as browser from "../../../src/browser.ts";
 import * as current from "../../../src/index.ts";
 import { main, builtLibrary, libraryBeside, programIn } from "../../support/build.ts";
@@ -27,13 +26,12 @@ import { ClusterLoad } from "../cluster/cluster-load.ts";
 import { sameDigests } from "../cluster/cluster-rounds.ts";
 import { ProcessCluster } from "../../support/processes/cluster.ts";
 import { everyVerbKinds, playEveryVerb } from "./every-verb.ts";
-import { playMixedRewind, playMixedWorkers, playOldFailures } from "./mixed-workers.ts";
 import { ServerProcess, run } from "../../support/processes/program.ts";
 import { TemporaryDirectory } from "../../support/resources.ts";
 import { SharedRuns } from "./shared-runs.ts";
 import { buildRelease } from "./released-build.ts";
 
-const releaseCommit = "171acd35";
+const releaseCommit = "fa5d5806";
 /** A lost connection ends its leases and sessions, and a change of a document is never resent. */
 const lostConnection = new Set(["LEASELOST", "FENCED", "REPEATLIMIT", "UNKNOWNOUTCOME"]);
 /** A client stays with its node, so its calls must outlast a restart on a busy machine. */
@@ -41,21 +39,18 @@ const patient = { discover: false, timeout: "2m" } as const;
 const largeBytes = 50_000;
 
 const { values } = parseArgs({
-  options: { release: { type: "string" }, commit: { type: "string", default: releaseCommit } },
+  options: { release: { type: "string" } },
 });
 using scratch = new TemporaryDirectory();
 const release =
   values.release ??
-  buildRelease({ commit: values.commit, directory: join(scratch.path, "release") });
+  buildRelease({ commit: releaseCommit, directory: join(scratch.path, "release") });
 const oldMain = programIn(release);
 const load = (file: string) => import(pathToFileURL(join(release, "dist", file)).href);
 const released = (await load("index.js")) as typeof current;
 const { connect: connectHttp } = (await load("browser.js")) as typeof browser;
-const { maxLevel: oldLevel } = (await load("../src/base/feature-level.ts")) as {
-  maxLevel: number;
-};
 
-/** A run with a step and a signal, which need feature level 2. */
+/** A run with a step and a signal. */
 async function playWorkflow(db: current.Truba, id: string): Promise<void> {
   const runs = db.workflows("round");
   await runs.start(id, { id });
@@ -141,13 +136,11 @@ async function upgrade(engine: string, logFlags: readonly string[]): Promise<voi
     old: libraryBeside(oldMain),
     new: builtLibrary,
   };
-  await using shared = supports(oldLevel, "runTasks")
-    ? new SharedRuns(operator, libraries, addresses)
-    : undefined;
-  await shared?.start();
+  await using shared = new SharedRuns(operator, libraries, addresses);
+  await shared.start();
   const large = new Map<string, Buffer>();
   const step = async (title: string, change?: () => Promise<unknown>): Promise<void> => {
-    await Promise.all([change?.(), shared?.play()]);
+    await Promise.all([change?.(), shared.play()]);
     await whole();
     await addLargeValue(cluster, large, title);
     await Promise.all(players.map((player) => player.nextRound()));
@@ -163,11 +156,8 @@ async function upgrade(engine: string, logFlags: readonly string[]): Promise<voi
     await cluster.node(at).start({ main: program });
   };
   const command = (...words: string[]) => run([...words, "--address", cluster.node(1).address]);
-  const mixWorkers = (name: string) => async () =>
-    console.log(`${engine}: ${await playMixedWorkers(released, cluster.node(0).address, name)}`);
-  await step("three old nodes", mixWorkers("before"));
+  await step("three old nodes");
   await step("n1 upgraded", restart(0, main));
-  await step("workers of both versions at the old level", mixWorkers("during"));
   await step("n2 upgraded", restart(1, main));
   await step("n3 upgraded", restart(2, main));
   await step("n1 rolled back", restart(0, oldMain));
@@ -175,21 +165,14 @@ async function upgrade(engine: string, logFlags: readonly string[]): Promise<voi
   const backup = join(scratch.path, "before-finish.backup");
   assert.equal((await command("backup", backup)).code, 0);
   await step("n1 upgraded again", restart(0, main));
-  const valuesOnDisk = /"truba_values_live_bytes":[1-9]/;
-  const { stdout: unfinished } = await command("status", "--json");
-  assert.equal(valuesOnDisk.test(unfinished), supports(oldLevel, "valuesOnDisk"), unfinished);
   await step("upgrade finished", async () => {
     const { code, stderr } = await command("upgrade", "finish");
     assert.equal(code, 0, stderr);
   });
-  await shared?.upgraded();
+  await shared.upgraded();
   await step("n3 restarted", restart(2, main));
-  // A leader switches references on at its next tick after the finish.
-  assert.match((await command("status", "--json")).stdout, valuesOnDisk);
-  await step("workers of both versions at the new level", mixWorkers("after"));
-  await step("a run that goes back", () => playMixedRewind(released, cluster.node(0).address));
-  if (supports(oldLevel, "runTasks")) await playOldFailures(released, cluster.node(0).address);
-  if (shared !== undefined) console.log(`${engine}: All held: ${shared.check()}`);
+  assert.match((await command("status", "--json")).stdout, /"truba_values_live_bytes":[1-9]/);
+  console.log(`${engine}: All held: ${shared.check()}`);
   for (const player of players) await player[Symbol.asyncDispose]();
   const { operations, tasks } = await writes.check();
   const tags = players.flatMap(({ finished }) => finished);
@@ -249,11 +232,9 @@ async function assertRollsBack(backup: string, tag: string, config: string): Pro
   }
 }
 
-if (supports(oldLevel, "runTasks")) {
-  const flags = ["--release", release, "--seed", String(randomInt(2 ** 30)), "--programs", "500"];
-  const script = join(import.meta.dirname, "ledger-main.ts");
-  execFileSync(process.execPath, ["--import", "tsx", script, ...flags], { stdio: "inherit" });
-}
+const ledger = [join(import.meta.dirname, "ledger-main.ts"), "--release", release];
+const programs = ["--seed", String(randomInt(2 ** 30)), "--programs", "500"];
+execFileSync(process.execPath, ["--import", "tsx", ...ledger, ...programs], { stdio: "inherit" });
 await upgrade("own log", []);
 if (noPostgres === false) {
   await using server = await PostgresServer.create();

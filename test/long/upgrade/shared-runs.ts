@@ -38,7 +38,7 @@ interface Fate {
   readonly input: Omit<Order, "id">;
   /** What the operator does once the run has failed, or waits for its signal. */
   readonly request?: (runs: Workflows, id: string) => Promise<unknown>;
-  readonly needsUpgrade?: true;
+  readonly waitsForUpgrade?: true;
   /** The items that are not paid exactly once. */
   readonly payments?: Readonly<Record<string, number>>;
 }
@@ -54,7 +54,7 @@ const fates: readonly Fate[] = [
   {
     input: { declines: "bob", reacts: "throws" },
     request: (runs, id) => runs.retry(id, { only: ["bob"] }),
-    needsUpgrade: true,
+    waitsForUpgrade: true,
   },
   {
     input: { waits: true },
@@ -105,7 +105,8 @@ export class SharedRuns implements AsyncDisposable {
   /** Continues the runs that have waited for the upgrade. */
   async upgraded(): Promise<void> {
     this.#isUpgraded = true;
-    for (const { id, fate } of this.#started) if (fate.needsUpgrade) await this.#finish(id, fate);
+    for (const { id, fate } of this.#started)
+      if (fate.waitsForUpgrade) await this.#finish(id, fate);
   }
 
   /** Judges the ledger, and returns a summary. */
@@ -122,7 +123,7 @@ export class SharedRuns implements AsyncDisposable {
       for (const item of items) checkItem(item, fate, entries);
       const own = entries.filter(({ item }) => item !== "task" && item !== "child");
       if (new Set(own.map(({ by }) => by)).size > 1) counts[isUpgraded ? "after" : "before"]++;
-      if (fate.needsUpgrade && own.findLast(({ is }) => is === "refusal")?.by === "old")
+      if (fate.waitsForUpgrade && own.findLast(({ is }) => is === "refusal")?.by === "old")
         counts.only++;
     }
     assert.ok(
@@ -164,7 +165,7 @@ export class SharedRuns implements AsyncDisposable {
     this.#started.push({ id, fate, isUpgraded: this.#isUpgraded });
     await this.#runs.start({ id, ...fate.input }, { id });
     if (fate.request !== undefined) await this.#reach(id, fate.input.waits ? "waiting" : "failed");
-    if (this.#isUpgraded || !fate.needsUpgrade) await this.#finish(id, fate);
+    if (this.#isUpgraded || !fate.waitsForUpgrade) await this.#finish(id, fate);
   }
 
   async #finish(id: string, { request }: Fate): Promise<void> {
