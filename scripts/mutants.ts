@@ -2,14 +2,14 @@
  * Checks that the simulator and the tests detect bugs: plants each bug of simulator/mutants/ in a
  * bundle of the source, and plays seeds or runs tests until it is caught.
  *
- *     npm run mutants                        all of them, two at a time
+ *     npm run mutants                                          all of them, two at a time
  *     npm run mutants -- --only 'aba|^database' --jobs 1
- *     npm run mutants -- --search            also replaces the seeds that have moved
- *     npm run mutants -- --only aba --search --seed 30 --minutes 10      a longer search
+ *     npm run mutants -- --only aba --seed 30 --minutes 20     a longer search
  *
- * simulator/mutant-catches.json has the seed or test that has caught each mutant. Many changes of
- * the product alter what a seed does, so a seed that now passes has only moved. A search for another
- * needs `--search`. A new mutant, and one that a test must catch, is always searched for.
+ * simulator/mutant-catches.json has the seed or test that has caught each mutant, and is tried
+ * first. Many changes of the product alter what a seed does. So if it passes, the run searches for
+ * another for `--minutes`, and records that. A catch counts only if it passes without the bug.
+ * `--folder` names another folder than simulator/ with `mutants/` and that file.
  *
  * The beginning of a name chooses the kind of run: see {@link modes} and {@link testFiles}.
  * Exit code 1 when one is not caught, or does not apply.
@@ -32,19 +32,21 @@ interface Catch {
 /** A catch, or the reason why there is none. */
 type Verdict = Catch | string;
 
-const moved = "its seed has moved";
-const folder = join(import.meta.dirname, "..", "simulator", "mutants");
-const catchesFile = join(folder, "..", "mutant-catches.json");
+/** A seed, or the title of a test. */
+type Case = number | string;
 
 const { values } = parseArgs({
   options: {
     only: { type: "string", default: "" },
-    search: { type: "boolean", default: false },
+    folder: { type: "string", default: join(import.meta.dirname, "..", "simulator") },
     seed: { type: "string", default: "1" },
-    minutes: { type: "string", default: "1" },
+    minutes: { type: "string", default: "5" },
     jobs: { type: "string", default: "2" },
   },
 });
+
+const folder = join(values.folder, "mutants");
+const catchesFile = join(values.folder, "mutant-catches.json");
 
 /** Flags of the simulator, by the first word of a mutant's name. */
 const modes: Readonly<Record<string, readonly string[]>> = {
@@ -85,6 +87,7 @@ const testFiles = [
   ["unit-recovery-", "test/node/backup/spread-backup.test.ts"],
   ["unit-retry-after-", "test/delivery/breaker.test.ts"],
   ["unit-scope-", "test/client/workflows/scopes.test.ts"],
+  ["unit-thread-", "test/base/files/log-thread.test.ts"],
   ["unit-transfer-", "test/values/cluster.test.ts"],
   ["unit-undo-", "test/client/workflows/cancel.test.ts"],
   ["unit-value-", "test/values/parts.test.ts"],
@@ -114,30 +117,27 @@ if (!(Number(values.jobs) >= 1)) throw new Error(`--jobs is 1 or more, not ${val
 const bundles = new Bundles();
 const clock = new SystemClock();
 const startedMs = clock.monotonicMs();
-/** In `npm run test:long`, the children share the lane of this process. */
+/** In `npm run test:release`, the children share the lane of this process. */
 const firstLane = Number(process.env["TEST_LANE"] ?? 0);
 let missedCount = 0;
-let movedCount = 0;
+/** Bundles without a bug, by their entry, and the verdicts on them, which many mutants share. */
+const intactBundles = new Map<string, Promise<string>>();
+const intactVerdicts = new Map<string, Promise<Verdict>>();
 await onLanes(
   mutants.map((mutant) => (lane) => check(mutant, firstLane + lane)),
   Number(values.jobs),
 );
-console.log(
-  `${mutants.length} mutants, ${missedCount} not caught, ${movedCount} moved seeds, ${secondsSince(startedMs)} s`,
-);
+console.log(`${mutants.length} mutants, ${missedCount} not caught, ${secondsSince(startedMs)} s`);
 if (missedCount > 0) process.exitCode = 1;
 
 async function check(mutant: Mutant, lane: number): Promise<void> {
   const beganMs = clock.monotonicMs();
   const verdict = await judge(mutant, lane).catch(String);
   const start = `${mutant.name.padEnd(32)} ${secondsSince(beganMs).padStart(4)} s`;
-  if (verdict === moved) {
-    movedCount++;
-    console.log(`${start}  ${moved}`);
-  } else if (typeof verdict === "string") {
+  if (typeof verdict === "string") {
     missedCount++;
     console.log(`${start}  NOT CAUGHT: ${verdict}`);
-    console.log(`again: npm run mutants -- --only '^${mutant.name}$' --search --minutes 10`);
+    console.log(`again: npm run mutants -- --only '^${mutant.name}$' --minutes 20`);
   } else {
     const by = verdict.seed === undefined ? "test" : `seed ${verdict.seed}`;
     console.log(`${start}  ${by}: ${verdict.cause}`);
@@ -147,37 +147,46 @@ async function check(mutant: Mutant, lane: number): Promise<void> {
 async function judge(mutant: Mutant, lane: number): Promise<Verdict> {
   const testFile = testFiles.find(([prefix]) => mutant.name.startsWith(prefix))?.[1];
   const simulator = `simulator/${mutant.name.startsWith("value-") ? "node-crash-main" : "main"}.ts`;
-  const bundle = await bundles.program(testFile ?? simulator, {
+  const entry = testFile ?? simulator;
+  const mode = modes[mutant.name.replace(/-.*/, "")] ?? ["--network", "datagrams"];
+  const attempt = (bundle: string, only?: Case): Promise<Verdict> =>
+    testFile === undefined
+      ? play([bundle, ...mode], only?.toString(), lane)
+      : runTests(bundle, only?.toString(), lane);
+
+  const known = recordedCatches()[mutant.name];
+  const planted = await bundles.program(entry, {
     edit: (file, source) => applyMutant(mutant, file, source),
   });
-  const mode = modes[mutant.name.replace(/-.*/, "")] ?? ["--network", "datagrams"];
-  const attempt = (known?: number | string): Promise<Verdict> =>
-    testFile === undefined
-      ? play([bundle, ...mode], known?.toString(), lane)
-      : runTests(bundle, known?.toString(), lane);
-  try {
-    const known = recordedCatches()[mutant.name];
-    const repeated = known === undefined ? "no record" : await attempt(known);
-    if (typeof repeated !== "string" || (repeated === moved && !values.search)) return repeated;
-    const found = await attempt();
-    if (typeof found === "string") return found;
-    recordCatch(mutant, found);
-    console.log(`recorded in simulator/mutant-catches.json: ${mutant.name}`);
-    return found;
-  } finally {
-    rmSync(dirname(bundle), { recursive: true });
-  }
+  let verdict = known === undefined ? "no record" : await attempt(planted, known);
+  if (typeof verdict === "string") verdict = await attempt(planted);
+  rmSync(dirname(planted), { recursive: true });
+  if (typeof verdict === "string") return verdict;
+
+  const found = verdict.seed ?? verdict.cause;
+  const bundle = await cached(intactBundles, entry, () => bundles.program(entry));
+  const key = [entry, ...mode, found].join(" ");
+  const intact = await cached(intactVerdicts, key, () => attempt(bundle, found));
+  if (typeof intact !== "string") return `${key} also fails without the bug: ${intact.cause}`;
+  if (found !== known) recordCatch(mutant, found);
+  return verdict;
 }
 
-/** A seed or the title of a test, by the mutant's name. */
-function recordedCatches(): Record<string, number | string> {
-  return JSON.parse(readFileSync(catchesFile, "utf8")) as Record<string, number | string>;
+function cached<Value>(cache: Map<string, Value>, key: string, compute: () => Value): Value {
+  const value = cache.get(key) ?? compute();
+  cache.set(key, value);
+  return value;
+}
+
+function recordedCatches(): Record<string, Case> {
+  return JSON.parse(readFileSync(catchesFile, "utf8")) as Record<string, Case>;
 }
 
 /** Also drops the entries of mutants that no longer exist. */
-function recordCatch({ name }: Mutant, { seed, cause }: Catch): void {
-  const catches = { ...recordedCatches(), [name]: seed ?? cause };
+function recordCatch({ name }: Mutant, found: Case): void {
+  const catches = { ...recordedCatches(), [name]: found };
   writeFileSync(catchesFile, `${JSON.stringify(catches, names.toSorted(), 2)}\n`);
+  console.log(`recorded in mutant-catches.json: ${name}`);
 }
 
 /** Plays one seed, or searches for one. */
@@ -186,14 +195,19 @@ async function play(program: string[], known: string | undefined, lane: number):
     known === undefined ? ["--seed", values.seed, "--minutes", values.minutes] : ["--seed", known];
   let output = "";
   const args = [...program, ...seeds, "--brief"];
-  const problem = await execute({ args }, lane, (line) => void (output += `${line}\n`));
+  // A search prints nothing in some modes.
+  const silenceMaxSeconds = 60 * Number(values.minutes) + 300;
+  const problem = await execute(
+    { args, silenceMaxSeconds },
+    lane,
+    (line) => void (output += `${line}\n`),
+  );
   const cause = /^violation: (.*)$/m.exec(output)?.[1];
   const seed = /--seed (\d+) --seeds 1/.exec(output)?.[1];
   // A patch is not type-checked, so it may use a name that the source no longer has.
   if (/^(Type|Reference)Error/.test(cause ?? "")) return `the patch is out of date: ${cause}`;
   if (cause !== undefined && seed !== undefined) return { seed: Number(seed), cause };
-  if (problem === undefined)
-    return known !== undefined ? moved : `${/^\d+ seeds/m.exec(output)?.[0]} passed`;
+  if (problem === undefined) return `${/^\d+ seeds/m.exec(output)?.[0]} passed`;
   return `the run ${problem}: ${output.slice(-400)}`;
 }
 
