@@ -2,8 +2,8 @@
  * `npm test`: the static checks and the tests. It goes on after a failure, and ends with the command
  * that repeats each failed check.
  *
- *   npm test                                 static checks and the quick tier
- *   npm test -- --all                        static checks and every test
+ *   npm test                                 types, lint, format and the quick tier
+ *   npm test -- --all                        also unused code, and every test
  *   npm test -- --changed                    all whose inputs have changed since they last passed
  *   npm test -- --changed --since main       the same, trusting that all passed at that commit
  *   npm test -- wal/ directory/crash         the test files whose path has one of the words
@@ -36,8 +36,13 @@ const tools = [
   ["format", "format", "oxfmt/bin/oxfmt --check ."],
   ["unused", "unused files, exports and dependencies", "knip/bin/knip.js --no-progress"],
 ];
-const quickSimulations = ["--seeds 2", "--members --seeds 2", "--placement --seeds 1"];
-const simulations = [...quickSimulations, "--seed 3 --seeds 6"];
+const quickSimulations = ["--seeds 2"];
+const simulations = [
+  ...quickSimulations,
+  "--members --seeds 2",
+  "--placement --seeds 1",
+  "--seed 3 --seeds 6",
+];
 const simulator = "simulator/main.ts";
 /** test/all.ts starts it for the step `postgres`. */
 const postgresServer = "test/support/postgres/postgres-server.ts";
@@ -57,9 +62,10 @@ const { values, words, only } = readOptions(steps, {
 if (values.since !== undefined && !values.changed) refuse("--since needs --changed.");
 if (values.changed && (values.all || values.failed))
   refuse("--changed cannot be combined with --all or --failed.");
-const chosen = only ?? (words.length > 0 ? ["unit", "processes"] : steps);
 const isQuickTier =
   !values.all && !values.changed && !values.failed && only === undefined && words.length === 0;
+const usualSteps = isQuickTier ? steps.filter((step) => step !== "unused") : steps;
+const chosen = only ?? (words.length > 0 ? ["unit", "processes"] : usualSteps);
 /** @type {string[] | undefined} */
 const failedTitles = values.failed ? readFailed() : undefined;
 const unmatched = words.find((word) => testFiles([word]).length === 0);
@@ -106,7 +112,7 @@ fs.writeFileSync(failedList, JSON.stringify(report.failed.map(({ title }) => tit
 const isCi = process.env["CI"] === "true";
 if (!report.finish({ isCi })) process.exitCode = 1;
 if (report.failed.length > 1) console.log("npm test -- --failed repeats them all.");
-if (isQuickTier) console.log("This was the quick tier. npm test -- --all runs every test.");
+if (isQuickTier) console.log("This was the quick tier. npm test -- --all runs every check.");
 if (values.changed)
   console.log(`${changes?.unchangedCount} more have passed with the same inputs.`);
 

@@ -1,5 +1,5 @@
 /**
- * Runs test files in this one process. `npm test` starts a bundle of it for each folder.
+ * Runs test files in this one process. `npm test` starts a bundle of it for each group of folders.
  *
  *   node --import tsx test/all.ts                            all but those in test/processes/
  *   node --import tsx test/all.ts wal cli/                   files whose path has one of the words

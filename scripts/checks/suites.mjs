@@ -1,8 +1,7 @@
 /** Divides test files among processes, and runs them from a bundle. */
-import path from "node:path";
 import { filesJob } from "./jobs.mjs";
 import { buildQuickMain } from "./quick-main.mjs";
-import { isProcessSuite } from "./test-files.mjs";
+import { inProcesses } from "./test-files.mjs";
 
 /**
  * @typedef {object} Variant A way to run test files.
@@ -31,8 +30,7 @@ export async function bundleSuites(bundles) {
 }
 
 /**
- * One job for each folder of unit files, which thereby load the sources once, and one for each
- * process suite. The same files always share a process, so their effects on each other repeat.
+ * One job for each process. The same files always share one, so their effects on each other repeat.
  * @param {import("./report.mjs").Report} report
  * @param {import("./runs.mjs").Run} run
  * @param {readonly string[]} files
@@ -44,20 +42,17 @@ export function suiteJobs(report, run, files, variant) {
   const env = { ...run.env, ...Object.fromEntries(pairs.map((pair) => pair.split("="))) };
   const args = [...run.args, ...(isOnPostgres ? ["--postgres"] : []), "--files"];
   const command = `${variables} npm test --${isOnPostgres ? " --only postgres" : ""}`.trim();
-  return [...new Set(files.map(groupOf))].map((group) =>
+  return inProcesses(files).map((group) =>
     filesJob(
       report,
       { ...run, args, env },
-      files
-        .filter((file) => groupOf(file) === group)
-        .map((file) => ({ file, title: titleOf(file, variant), again: `${command} test/${file}` })),
+      group.map((file) => ({
+        file,
+        title: titleOf(file, variant),
+        again: `${command} test/${file}`,
+      })),
     ),
   );
-}
-
-/** @param {string} file */
-function groupOf(file) {
-  return isProcessSuite(file) ? file : path.posix.dirname(file);
 }
 
 /**

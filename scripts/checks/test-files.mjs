@@ -1,4 +1,4 @@
-/** The test files, by their paths below test/, and the tier and engine that each runs in. */
+/** The test files, by their paths below test/, and the tier, process and engine that each runs in. */
 import { readFileSync, readdirSync } from "node:fs";
 import path from "node:path";
 
@@ -39,6 +39,37 @@ export function hasLongRound(file) {
   return /\/(round|run-length|chromium)\.ts";/.test(readFileSync(path.join(folder, file), "utf8"));
 }
 
+/**
+ * The folders whose unit files share a process, so that few processes load the sources. The files
+ * directly in test/ have one too, and so have all other folders together.
+ */
+const unitGroups = [
+  ["client/workflows/"],
+  ["client/", "bullmq/", "delivery/"],
+  ["simulator/"],
+  ["node/"],
+  ["cluster/"],
+  ["server/", "web/"],
+  ["embedded/", "cli/"],
+  ["machines/", "partition/", "documents/"],
+];
+
+/**
+ * Divides files among processes, with the shortest groups last. Each process suite has its own.
+ * @param {readonly string[]} files
+ */
+export function inProcesses(files) {
+  /** @param {string} file */
+  const groupOf = (file) =>
+    unitGroups.find((folders) => folders.some((name) => file.startsWith(name))) ??
+    (file.includes("/") ? "other folders" : "no folder");
+  const units = files.filter((file) => !isProcessSuite(file));
+  const groups = ["no folder", "other folders", ...unitGroups]
+    .map((group) => units.filter((file) => groupOf(file) === group))
+    .filter((group) => group.length > 0);
+  return [...groups, ...files.filter(isProcessSuite).map((file) => [file])];
+}
+
 /** @param {string} names Separated by white space, and without `.test.ts`. */
 function filesOf(names) {
   return names
@@ -66,34 +97,48 @@ export const quickProcessSuites = filesOf(`
 `);
 
 /**
- * The quick tier leaves out most unit files that take three seconds of CPU time or more. `npm test`
+ * The quick tier leaves out most unit files that take two seconds of CPU time or more. `npm test`
  * prints each file's time.
  */
 export const slowUnitFiles = filesOf(`
-  node/archive/reading/restore-point node/archive/reading/start-restore
-  cli/commands/member-removal cli/repl/routing client/attempts client/clocks
-  client/documents/document-reconnect client/documents/documents client/http/reclaim
-  client/lost-partition client/queues/failures client/queues/keys client/queues/tasks
-  client/queues/workers client/reclaim client/reconnect client/resp/routing
-  client/sessions/session-signals client/workflows/inferred-types client/workflows/spread
-  client/workflows/history-limits client/workflows/map-limits client/workflows/cache/long-histories
-  client/workflows/versions client/workflows/ways cluster/full-majority cluster/last-copy
-  cluster/member-changes cluster/old-copy cluster/spread cluster/stuck-replicas cluster/upgrade
-  delivery/attempts docs-api documents/departures documents/documents-crash
-  documents/documents-damage documents/restored-member embedded/archive machines/item-memory
-  machines/queues/queue-cost node/backup/recover node/backup/recover-damage
-  node/archive/timed-backups node/archive/bases node/archive/outage
-  node/backup/restored-members node/backup/split node/backup/spread-backup node/crash-points
-  node/damage-table node/database/database-checkpoints node/install node/large-writes
-  node/linear-cost node/memory-limit node/replicated node/retired node/routing/forwarding
-  node/routing/gateway-work partition/equals postgres/connecting postgres/slow-line runner
-  server/follower server/forwarding server/gateway server/http/access server/http/api-page
-  server/http/events server/members server/resp/bounds server/resp/bursts server/resp/redis-habits
-  server/resp/takes server/status/health server/status/spread-status server/transcripts
-  simulator/archive simulator/archive-month
-  client/workflows/questions/ways
-  simulator/cluster simulator/database simulator/deaths simulator/documents simulator/handlers
-  simulator/workflows simulator/workload state/checkpoint-store-crash stored values/cluster values/compaction
-  values/derived values/histories wal/crash-points wal/retire
-  client/workflows/list client/workflows/map-views
+  cli/commands/member-removal cli/commands/verify-documents cli/commands/verify-start
+  cli/repl/routing client/attempts client/clocks client/documents/document-reconnect
+  client/documents/documents client/documents/request-ids client/full-node client/http/reclaim
+  client/isolation client/lost-partition client/queues/dead-tasks client/queues/failures
+  client/queues/keys client/queues/prefetch client/queues/tasks client/queues/workers client/reclaim
+  client/reconnect client/resp/routing client/sessions/lifecycle client/sessions/session-signals
+  client/stop-wait client/traced-caller client/workflows/announced-rules
+  client/workflows/busy-workers client/workflows/cache/long-histories client/workflows/children
+  client/workflows/conversations client/workflows/full-node client/workflows/full-queue
+  client/workflows/history-limits client/workflows/inferred-types client/workflows/isolation
+  client/workflows/leftovers client/workflows/list client/workflows/map-limits
+  client/workflows/map-views client/workflows/questions/answers client/workflows/questions/ways
+  client/workflows/random/ledger client/workflows/random/random client/workflows/retry/retry
+  client/workflows/retry/retry-maps client/workflows/spread client/workflows/task-stops
+  client/workflows/versions client/workflows/ways client/wrong-values cluster/failover
+  cluster/full-majority cluster/joining/joining cluster/joining/restore-meeting cluster/last-copy
+  cluster/links/relay cluster/log-bound cluster/member-changes cluster/old-copy
+  cluster/partial-failure cluster/spread cluster/stuck-replicas cluster/upgrade delivery/attempts
+  delivery/deliveries docs-api documents/departures documents/documents-crash
+  documents/documents-damage documents/documents-files documents/links/skipped-ids
+  documents/restored-member embedded/archive embedded/console embedded/directory
+  embedded/incomplete-backup embedded/shared machines/item-memory machines/queues/bundles
+  machines/queues/failures machines/queues/queue-cost machines/queues/queues-random
+  machines/sessions/session-replicas machines/workflows/runs-random node/archive/bases
+  node/archive/outage node/archive/reading/restore-point node/archive/reading/start-restore
+  node/archive/timed-backups node/archive/writers node/backup/backup-reader node/backup/recover
+  node/backup/recover-damage node/backup/restore node/backup/restored-members node/backup/split
+  node/backup/spread-backup node/crash-points node/damage-table node/database/database-checkpoints
+  node/disk-outage node/install node/large-writes node/last-reserve node/linear-cost
+  node/memory-limit node/node-crash node/replicated node/retired node/routing/forwarding
+  node/routing/gateway-work node/sliced-start partition/equals postgres/connecting
+  postgres/slow-line runner server/follower server/forwarding server/gateway server/http/access
+  server/http/api-page server/http/events server/http/openapi server/members server/resp/bounds
+  server/resp/bursts server/resp/pipelines server/resp/redis-habits server/resp/takes
+  server/status/health server/status/overview server/status/spread-status server/status/task-holders
+  server/transcripts simulator/archive simulator/archive-month simulator/cluster simulator/database
+  simulator/deaths simulator/documents simulator/handlers simulator/members simulator/mutant-runs
+  simulator/outage simulator/workflows simulator/workload state/checkpoint-store-crash stored
+  stored-archive stored-operations values/bundled-values values/cluster values/compaction
+  values/derived values/histories values/surfaces wal/crash-points wal/retire
 `);
