@@ -1,16 +1,13 @@
 /**
- * `npm run test:long`: rounds with real processes, planted bugs, the long round of the suites, and
- * simulations with fresh seeds, within a time budget. It goes on after a failure.
+ * `npm run test:long`: rounds with real processes, and simulations with fresh seeds.
+ * `npm run test:release`: the steps that are needed once for a release. Both go on after a failure.
  *
- *   npm run test:long                              all usual steps, with a budget of 55 minutes
- *   npm run test:long -- --only simulate,mutants   some steps; --list names them
- *   npm run test:long -- --minutes 120             another budget
- *   npm run test:long -- --only crash --full       the full counts of rounds and seeds, no budget
+ *   npm run test:long -- --only crash,simulate     some steps; --list names them
  *   npm run test:long -- --seed 1766102400         the seeds of an earlier run
+ *   npm run test:long -- --minutes 90              another time limit, for a slow machine
+ *   npm run test:long -- --only crash --full       the full counts of rounds and seeds, no limit
  *
- * The simulations run last, and always get their share of the budget: 20 of the 55 minutes. Rounds
- * and then suites start while the rest lasts, and the summary names those that did not fit. A slow
- * step may finish. Only one that still runs after twice the budget is stopped, and has failed.
+ * A step that has not ended at the time limit has failed.
  */
 import "./build/node-version.mjs";
 
@@ -18,7 +15,7 @@ const path = await import("node:path");
 const { exitWith, prepare, root } = await import("./build/prepare.mjs");
 const { Bundles } = await import("./checks/bundles.mjs");
 const { programJob } = await import("./checks/jobs.mjs");
-const { noteworthy, rounds, simulations, suites } = await import("./checks/long-steps.mjs");
+const { longRound, noteworthy, releaseRound } = await import("./checks/long-steps.mjs");
 const { readOptions, refuse } = await import("./checks/options.mjs");
 const { becomesIdle, mayGivePrecedence } = await import("./checks/precedence.mjs");
 const { Report } = await import("./checks/report.mjs");
@@ -30,36 +27,32 @@ const { isProcessSuite } = await import("./checks/test-files.mjs");
 
 /** Rounds and suites often wait, while a simulation fills its core. */
 const [fixedLanes, seedLanes] = [3, 2];
-const seedsShare = 20 / 55;
-/** Rounds may start this much later than suites. With the default budget, that still fits an hour. */
-const roundsOverrun = 1.1;
 
+const plan = process.argv.includes("--release") ? releaseRound : longRound;
+const { rounds, suites, simulations } = plan;
 const { values, words, only } = readOptions(Object.keys({ ...rounds, ...suites, ...simulations }), {
   seed: { type: "string" },
   minutes: { type: "string" },
   full: { type: "boolean" },
+  release: { type: "boolean" },
 });
 if (words.length > 0) refuse(`Unknown argument: ${words.join(" ")}. Name steps with --only.`);
 /** Defaults to the current second, so that each run uses new seeds. */
 const seed = wholeNumber("seed", Math.floor(Date.now() / 1_000), 4_000_000_000);
-const minutes = wholeNumber("minutes", 55, 10_000);
+const minutes = wholeNumber("minutes", plan.minutes, 10_000);
 const isFull = values.full === true;
-const startedMs = performance.now();
-const signal = isFull ? undefined : AbortSignal.timeout(2 * minutes * 60_000);
+const signal = isFull ? undefined : AbortSignal.timeout(minutes * 60_000);
 /** Some rounds and tests print nothing for minutes, and more so with the full counts. */
 const limits = { signal, silenceMaxSeconds: isFull ? 3_600 : 900 };
 
 await prepare().catch(exitWith);
-console.log(`Long round with --seed ${seed}, on Node ${process.version}`);
+console.log(`${plan.title} with --seed ${seed}, on Node ${process.version}`);
 const bundles = new Bundles();
 const report = new Report({
   print: console.log,
   detailsFile: path.join(root, "test-artifacts", "long-failures.log"),
   rewrite: (detail) => bundles.withSourcePositions(detail),
 });
-const fixedMinutes = minutes - minutesOf(sharesOf(chosenOf(simulations))) / seedLanes;
-/** @type {string[]} The step of each job that did not fit. */
-const late = [];
 const alone = roundJobs({ isAlone: true });
 const others = [...roundJobs({ isAlone: false }), ...(await testJobs())];
 const seeded = await seedJobs();
@@ -67,14 +60,10 @@ await onLanes(alone, 1);
 await onLanes(others, fixedLanes);
 await onLanes(seeded, seedLanes);
 
-console.log(`\nLong round with --seed ${seed}:`);
+console.log(`\n${plan.title} with --seed ${seed}:`);
 for (const { title, notes = [] } of report.results)
   if (notes.length > 0) console.log([title, ...notes].join("\n  "));
 if (!report.finish({ isCi: false })) process.exitCode = 1;
-if (late.length > 0) {
-  console.log(`${late.length} rounds or groups of test files did not fit the budget. To run them:`);
-  console.log(`  npm run test:long -- --only ${[...new Set(late)].join()}`);
-}
 
 /** @param {{ isAlone: boolean }} which */
 function roundJobs({ isAlone }) {
@@ -85,8 +74,7 @@ function roundJobs({ isAlone }) {
       const line = `--import tsx ${filledIn(command, size)}`;
       const run = { ...limits, args: line.split(" "), notes: noteworthy, progress };
       const job = programJob(report, { ...run, hasPrecedence, title, again: `node ${line}` });
-      const guarded = isAlone && !hasPrecedence ? unlessBusy(title, job) : job;
-      return unlessLate(title, fixedMinutes * roundsOverrun, guarded);
+      return isAlone && !hasPrecedence ? unlessBusy(title, job) : job;
     });
 }
 
@@ -97,27 +85,13 @@ async function testJobs() {
   const jobsOfSteps = chosen.map(([name, { files, variables, size }]) => {
     const variant = { name, variables: filledIn(variables, size) };
     /** @param {readonly string[]} some */
-    const jobsOf = (some) => rotated(suiteJobs(report, run, some, variant));
-    // Like the simulations, the suites with fresh seeds always run.
+    const jobsOf = (some) => suiteJobs(report, run, some, variant);
     return interleaved([
       jobsOf(files.filter(isProcessSuite)),
       jobsOf(files.filter((file) => !isProcessSuite(file))),
-    ]).map((job) => (variables.includes("@") ? job : unlessLate(name, fixedMinutes, job)));
+    ]);
   });
   return interleaved(jobsOfSteps);
-}
-
-/**
- * @param {string} step
- * @param {number} lastMinute
- * @param {Job} job
- * @returns {Job}
- */
-function unlessLate(step, lastMinute, job) {
-  return async (lane) => {
-    if (isFull || spentMinutes() < lastMinute) await job(lane);
-    else late.push(step);
-  };
 }
 
 /**
@@ -132,23 +106,14 @@ function unlessBusy(name, job) {
   };
 }
 
-/**
- * Begins at a place that depends on the seed, so that the budget cuts off other jobs in each run.
- * @param {readonly Job[]} jobs
- */
-function rotated(jobs) {
-  const first = seed % Math.max(1, jobs.length);
-  return [...jobs.slice(first), ...jobs.slice(0, first)];
-}
-
 /** @returns {Promise<Job[]>} */
 async function seedJobs() {
   const chosen = chosenOf(simulations);
   if (chosen.length === 0) return [];
   const cluster = await bundles.program("simulator/main.ts");
   const oneNode = await bundles.program("simulator/node-crash-main.ts");
-  return chosen.map(([title, { flags, share, fullSeeds, isOfOneNode }]) => {
-    const length = isFull ? `--seeds ${fullSeeds}` : `--minutes ${minutesOf(share).toFixed(2)}`;
+  return chosen.map(([title, { flags, size, isOfOneNode }]) => {
+    const length = filledIn(isFull ? "--seeds #" : "--minutes #", size);
     const line = `--seed ${seed} ${length} ${isOfOneNode ? "" : "--keep-going"} ${flags}`;
     const args = line.trim().split(/ +/);
     return programJob(report, {
@@ -162,26 +127,11 @@ async function seedJobs() {
 }
 
 /**
- * The time on one lane for a share of the simulations.
- * @param {number} share
- */
-function minutesOf(share) {
-  return (minutes * seedsShare * seedLanes * share) / sharesOf(Object.entries(simulations));
-}
-
-/** @param {readonly (readonly [string, { share: number }])[]} entries */
-function sharesOf(entries) {
-  return entries.reduce((sum, [, { share }]) => sum + share, 0);
-}
-
-/**
- * @template {object} Step
+ * @template Step
  * @param {Readonly<Record<string, Step>>} steps
  */
 function chosenOf(steps) {
-  return Object.entries(steps).filter(
-    ([name, step]) => only?.includes(name) ?? !("isOptional" in step),
-  );
+  return Object.entries(steps).filter(([name]) => only?.includes(name) ?? true);
 }
 
 /**
@@ -190,10 +140,6 @@ function chosenOf(steps) {
  */
 function filledIn(text, size) {
   return text.replaceAll("#", String(size?.[isFull ? 1 : 0])).replaceAll("@", String(seed));
-}
-
-function spentMinutes() {
-  return (performance.now() - startedMs) / 60_000;
 }
 
 /**

@@ -12,6 +12,7 @@ import { mayGivePrecedence } from "../scripts/checks/precedence.mjs";
 import { Report } from "../scripts/checks/report.mjs";
 import { execute, onLanes } from "../scripts/checks/runs.mjs";
 import {
+  inProcesses,
   isQuick,
   postgresFiles,
   quickProcessSuites,
@@ -26,7 +27,7 @@ import { TemporaryDirectory } from "./support/resources.ts";
 const passes = `test("passes", () => {});`;
 
 /** Runs files with these bodies in one job. Returns the failures by file, and the printed text. */
-async function runFiles(bodies: Record<string, string>) {
+async function runFiles(bodies: Record<string, string>, signal?: AbortSignal) {
   using folder = new TemporaryDirectory();
   for (const [file, body] of Object.entries(bodies))
     writeFileSync(
@@ -46,7 +47,7 @@ async function runFiles(bodies: Record<string, string>) {
     onResult: (result) => void results.push(result),
   });
   const checks = Object.keys(bodies).map((file) => ({ file, title: file, again: `run ${file}` }));
-  await filesJob(report, { args: [main] }, checks)(0);
+  await filesJob(report, { args: [main], signal }, checks)(0);
   const hasPassed = report.finish({ isCi: true });
   const failures = Object.fromEntries(
     report.results.map((result) => [result.title, result.failures.map(({ what }) => what)]),
@@ -110,16 +111,19 @@ suite("the runner", () => {
     assert.match(text, /not installed: nc\n +needs nc/);
   });
 
-  test("kills a silent program, and one that runs past the time budget", async () => {
+  test("kills a silent program, and one that runs past the time limit", async () => {
     const args = ["--eval", "setInterval(() => {}, 1_000)"];
     const problems = await Promise.all([
       execute({ args, silenceMaxSeconds: 0 }, 0, () => {}),
       execute({ args, signal: AbortSignal.timeout(1) }, 0, () => {}),
     ]);
-    assert.deepEqual(problems, [
-      "killed after 0 s of silence",
-      "stopped at the end of the time budget",
-    ]);
+    assert.deepEqual(problems, ["killed after 0 s of silence", "stopped at the time limit"]);
+  });
+
+  test("fails each file that the time limit has kept from starting", async () => {
+    const { failures, hasPassed } = await runFiles({ a: passes, b: passes }, AbortSignal.abort());
+    for (const file of ["a", "b"]) assert.match(String(failures[file]), /not started within/);
+    assert.equal(hasPassed, false);
   });
 
   test("lets a program be silent for longer on a busy machine", async (t) => {
@@ -177,6 +181,10 @@ suite("the tiers", () => {
     const named = [...postgresFiles, ...quickProcessSuites, ...slowUnitFiles];
     const missing = named.filter((file) => !files.includes(file));
     assert.deepEqual(missing, []);
+  });
+
+  test("every file runs in exactly one process", () => {
+    assert.deepEqual(inProcesses(files).flat().sort(), files);
   });
 
   test("the quick tier has a file of every folder", () => {

@@ -60,8 +60,7 @@ export function filesJob(report, run, checks) {
   report.expect(checks.length);
   return async (lane) => {
     let remaining = checks;
-    while (remaining.length > 0 && run.signal?.aborted !== true)
-      remaining = await runFiles(report, { ...run, lane }, remaining);
+    while (remaining.length > 0) remaining = await runFiles(report, { ...run, lane }, remaining);
   };
 }
 

@@ -45,7 +45,7 @@ export async function onLanes(jobs, width) {
  */
 export async function execute(run, lane, onLine) {
   const { args, env, silenceMaxSeconds = defaultSilenceMaxSeconds, signal } = run;
-  if (signal?.aborted) return "not started, because the time budget was spent";
+  if (signal?.aborted) return "was not started within the time limit";
   const child = spawn(process.execPath, args, {
     cwd: root,
     env: { ...process.env, TEST_LANE: String(lane), ...env },
@@ -76,7 +76,7 @@ export async function execute(run, lane, onLine) {
       onLine(line);
     });
   const end = () => killGroup(child);
-  const abort = () => stop("stopped at the end of the time budget");
+  const abort = () => stop("stopped at the time limit");
   process.on("exit", end).on("SIGINT", interrupt).on("SIGTERM", interrupt);
   signal?.addEventListener("abort", abort);
   child.once("exit", end);

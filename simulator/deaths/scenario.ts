@@ -1,6 +1,6 @@
 /**
- * Pushes good, failing and poison jobs, and judges how they end. The simulator and
- * test/long/deaths/ both play this, and supply the worker processes and the faults.
+ * Pushes good, failing and poison jobs, and judges how they end. The caller supplies the worker
+ * processes and the faults.
  */
 import type { TrubaError } from "../../src/base/errors.ts";
 import { type Random, chance, randomBelow } from "../../src/base/random.ts";

@@ -1,5 +1,5 @@
 /**
- * A smoke test of each surface through a node without any replica. `npm run test:long -- --only
+ * A smoke test of each surface through a node without any replica. `npm run test:release -- --only
  * gateway` runs the full suites that way.
  */
 import assert from "node:assert/strict";

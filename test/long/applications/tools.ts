@@ -87,7 +87,7 @@ export async function checkPnpm(): Promise<string> {
 }
 
 /** The command that installs this version of Node.js, and its program. */
-export const node = (version: number | string) =>
+const node = (version: number | string) =>
   [`micromamba create -y -q -p ./node -c conda-forge nodejs=${version}`, "node/bin/node"] as const;
 
 /** The command that installs it, and the command that runs a file. */

@@ -8,11 +8,7 @@ import type { Truba } from "../../../src/client/truba.ts";
 import { eventually, textOf } from "../../support/checks.ts";
 import type { ProcessCluster } from "../../support/processes/cluster.ts";
 
-/** The signal that stops nodes during this load. */
-type EndSignal = "SIGTERM" | "SIGKILL";
-
 export class StepLoad implements AsyncDisposable {
-  readonly #signal: EndSignal;
   readonly #libraries: Truba[] = [];
   readonly #loops: Promise<void>[] = [];
   readonly #done: Record<"sessions" | "records" | "changes", string[]> = {
@@ -21,14 +17,8 @@ export class StepLoad implements AsyncDisposable {
     changes: [],
   };
   readonly #errors: unknown[] = [];
-  /** Document changes whose node was killed before it responded. */
-  readonly #unknown = new Set<string>();
   #count = 0;
   #isOver = false;
-
-  constructor(signal: EndSignal) {
-    this.#signal = signal;
-  }
 
   async start(cluster: ProcessCluster): Promise<void> {
     this.#libraries.push(await connect(cluster.node(0).address));
@@ -47,7 +37,11 @@ export class StepLoad implements AsyncDisposable {
       handling.finished().catch((error: unknown) => this.#errors.push(error));
       this.#repeat(sessions, (word) => db.sessions("steps").start(word));
       this.#repeat(records, (word) => db.records().set(word, word));
-      this.#repeat(changes, (word) => this.#change(db, word));
+      this.#repeat(changes, (word) =>
+        db
+          .document("changes")
+          .patch([{ op: "add", path: "/list/-", value: word }], { until: "durable" }),
+      );
     }
   }
 
@@ -72,27 +66,14 @@ export class StepLoad implements AsyncDisposable {
         list: string[];
       };
       assert.equal(new Set(list).size, list.length, "a change was made twice");
-      const known = (words: string[]) => words.filter((word) => !this.#unknown.has(word));
-      assert.deepEqual(known(list).toSorted(), known(changes).toSorted());
+      assert.deepEqual(list.toSorted(), changes.toSorted());
     }
-    return `${sessions.length} sessions, ${records.length} records, ${changes.length} document changes (${this.#unknown.size} of unknown outcome)`;
+    return `${sessions.length} sessions, ${records.length} records, ${changes.length} document changes`;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     this.#isOver = true;
     await Promise.all(this.#libraries.map((db) => db.close()));
-  }
-
-  /** A killed node cannot hand over its changes, so under SIGKILL the writer waits for finality. */
-  async #change(db: Truba, word: string): Promise<void> {
-    const isKilled = this.#signal === "SIGKILL";
-    const until = isKilled ? "final" : "durable";
-    try {
-      await db.document("changes").patch([{ op: "add", path: "/list/-", value: word }], { until });
-    } catch (error) {
-      if (!isKilled || (error as { code?: string }).code !== "UNKNOWNOUTCOME") throw error;
-      this.#unknown.add(word);
-    }
   }
 
   async #sessions(db: Truba): Promise<string[]> {

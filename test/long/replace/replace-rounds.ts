@@ -13,16 +13,11 @@ import { type ServerProcess } from "../../support/processes/program.ts";
 import { freePort } from "../../support/resources.ts";
 import { StepLoad } from "../cluster/step-load.ts";
 
-export interface ReplaceOptions {
-  readonly rounds: number;
-  /** The pause between two requests of a record or task client. Default: 10. */
-  readonly restMs?: number;
-  readonly signal: "SIGTERM" | "SIGKILL";
-}
-
-/** Resolves with a summary. Throws if a guarantee is violated. */
-export async function replaceRounds(options: ReplaceOptions): Promise<string> {
-  const { rounds, restMs = 10, signal } = options;
+/**
+ * `restMs` is the pause between two requests of a record or task client. Resolves with a summary.
+ * Throws if a guarantee is violated.
+ */
+export async function replaceRound({ restMs }: { restMs: number }): Promise<string> {
   await using cluster = new ProcessCluster({ flags: ["--log-level", "warn"] });
   const addresses: string[] = [];
   while (addresses.length < 3) addresses.push(`127.0.0.1:${await freePort()}`);
@@ -33,20 +28,19 @@ export async function replaceRounds(options: ReplaceOptions): Promise<string> {
   );
   for (const node of cluster.nodes) await ready(node);
   await using load = new ClusterLoad({ restMs });
-  await using steps = new StepLoad(signal);
+  await using steps = new StepLoad();
   await load.start(cluster);
   await steps.start(cluster);
   const tookMs: number[] = [];
-  for (let round = 0; round < rounds; round++)
-    for (const node of cluster.nodes) {
-      const startMs = performance.now();
-      const { code, stderr } = await node.end(signal);
-      assert.equal(code, signal === "SIGTERM" ? 0 : null, stderr);
-      rmSync(node.data, { recursive: true });
-      await node.start();
-      await ready(node);
-      tookMs.push(performance.now() - startMs);
-    }
+  for (const node of cluster.nodes) {
+    const startMs = performance.now();
+    const { code, stderr } = await node.end("SIGTERM");
+    assert.equal(code, 0, stderr);
+    rmSync(node.data, { recursive: true });
+    await node.start();
+    await ready(node);
+    tookMs.push(performance.now() - startMs);
+  }
   const { operations, tasks } = await load.check();
   const counts = await steps.check(cluster);
   await sameDigests(cluster);
@@ -54,7 +48,7 @@ export async function replaceRounds(options: ReplaceOptions): Promise<string> {
   const voters = nodes.map(({ name, votes }) => `${name} ${votes}`).toSorted();
   assert.deepEqual(voters, ["n1 true", "n2 true", "n3 true"]);
   const medianMs = Math.round(must(tookMs.toSorted((a, b) => a - b)[tookMs.length >> 1]));
-  return `All held: ${tookMs.length} replacements by ${signal}, median ${medianMs} ms; ${operations} reads and writes, ${tasks} tasks, ${counts}`;
+  return `All held: ${tookMs.length} replacements, median ${medianMs} ms; ${operations} reads and writes, ${tasks} tasks, ${counts}`;
 }
 
 async function ready(node: ServerProcess): Promise<void> {

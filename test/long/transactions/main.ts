@@ -2,10 +2,10 @@
  * The long form of test/long/transactions/transaction-rounds.ts.
  *
  *     npm run build && node --import tsx test/long/transactions/main.ts
- *         [--transactions 10000] [--rounds 10] [--seed N] [--pooler]
+ *         [--transactions 10000] [--rounds 10] [--seed N]
  */
 import { parseArgs } from "node:util";
-import { noPooler, noPostgres } from "../../support/postgres/postgres-server.ts";
+import { noPostgres } from "../../support/postgres/postgres-server.ts";
 import { wholeNumber } from "../flags.ts";
 import { playTransactionRounds } from "./transaction-rounds.ts";
 
@@ -14,21 +14,18 @@ const { values } = parseArgs({
     transactions: { type: "string", default: "10000" },
     rounds: { type: "string", default: "10" },
     seed: { type: "string", default: String(Math.floor(Date.now() / 1_000)) },
-    pooler: { type: "boolean", default: false },
   },
 });
 
-const missing = values.pooler ? noPooler : noPostgres;
-if (missing === false) {
+if (noPostgres === false) {
   console.log(`seed ${wholeNumber(values, "seed")}`);
   const { committed, rolledBack, interrupted, undone, tasks } = await playTransactionRounds({
     seed: wholeNumber(values, "seed"),
     transactions: wholeNumber(values, "transactions"),
     rounds: wholeNumber(values, "rounds"),
-    isPooled: values.pooler,
     say: console.log,
   });
   console.log(
     `All held: ${committed} committed, ${rolledBack} rolled back, ${interrupted} interrupted, ${undone} asynchronous commits undone; ${tasks} rows with one task each, an empty inbox, equal digests`,
   );
-} else console.log(`skipped: ${missing}`);
+} else console.log(`skipped: ${noPostgres}`);

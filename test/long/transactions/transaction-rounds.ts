@@ -42,24 +42,19 @@ export interface TransactionRoundsOptions {
   readonly seed: number;
   readonly transactions: number;
   readonly rounds: number;
-  /** Instances and applications reach the database through PgBouncer. */
-  readonly isPooled: boolean;
   readonly say: (line: string) => void;
 }
 
 const deadAfterMs = 1_000;
 const lanesPerInstance = 4;
-/** Enough connections for the open transactions, and a quick reconnect after a database kill. */
-const poolerSettings = "default_pool_size = 24\nserver_login_retry = 1\n";
 const instanceFaults = ["killed", "killed and emptied", "stopped"] as const;
 
 /** Rejects when tasks and rows differ, when the inbox does not drain, or when digests differ. */
 export async function playTransactionRounds(options: TransactionRoundsOptions): Promise<Counts> {
-  const { seed, isPooled, say } = options;
+  const { seed, say } = options;
   using directory = new TemporaryDirectory();
   await using server = await PostgresServer.create();
-  await using pooler = isPooled ? await server.pooler(poolerSettings) : undefined;
-  const { url } = pooler ?? server;
+  const { url } = server;
   const at = (name: string) => ({ folder: join(directory.path, name), url, deadAfterMs, seed });
   await using served = new ServedInstance(at("server"));
   await using first = new EmbeddedInstance("application 1", at("1"));

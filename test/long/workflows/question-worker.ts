@@ -1,11 +1,8 @@
-/** A worker of question-rounds.ts, on the built library. Arguments: a directory, or node addresses. */
-import { isAbsolute } from "node:path";
+/** A worker of question-rounds.ts, on the built library. Its argument is a directory. */
 import { loadLibrary } from "../../support/build.ts";
 
 const truba = await loadLibrary();
-const places = process.argv.slice(2);
-const [place = ""] = places;
-const db = await (isAbsolute(place) ? truba.open(place, { shared: true }) : truba.connect(places));
+const db = await truba.open(String(process.argv[2]), { shared: true });
 
 function onError(error: unknown, run: unknown): void {
   // An error without a run has stopped the worker.

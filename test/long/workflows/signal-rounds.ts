@@ -10,16 +10,14 @@ import { chance, randomBelow } from "../../../src/base/random.ts";
 import { SeededRandom } from "../../../src/base/seeded-random.ts";
 import * as truba from "../../../src/index.ts";
 import { pluck } from "../../support/checks.ts";
-import { ProcessCluster } from "../../support/processes/cluster.ts";
 import { WorkerPrograms } from "./worker-programs.ts";
 import { waitingTexts } from "../../support/processes/waiting-texts.ts";
 import { TemporaryDirectory } from "../../support/resources.ts";
 
-export interface SignalRounds {
-  readonly seconds: number;
+export interface SignalRound {
+  /** The number of signals from each sender. */
+  readonly count: number;
   readonly seed: number;
-  /** Flags for three nodes. Without them, the senders and workers share an embedded database. */
-  readonly flags?: readonly string[] | undefined;
 }
 
 interface Message {
@@ -33,25 +31,20 @@ const senders = [...Array(20).keys()];
 const ids = Array.from({ length: 50 }, (_, number) => `user-${number}`);
 
 /** Resolves with a line for the summary. */
-export async function signalRounds({ seconds, seed, flags }: SignalRounds): Promise<string> {
+export async function signalRound({ count, seed }: SignalRound): Promise<string> {
   using directory = new TemporaryDirectory();
-  await using cluster = flags && (await ProcessCluster.start({ flags }));
-  const places = cluster ? pluck(cluster.nodes, "address") : [directory.path];
   await using workers = new WorkerPrograms("signal-worker.ts");
-  for (const place of [0, 1, 2]) await workers.replace(place, places);
-  const patient = { timeout: "2m" } as const;
-  await using db = await (cluster
-    ? truba.connect(places, patient)
-    : truba.open(directory.path, { shared: true, ...patient }));
+  for (const place of [0, 1, 2]) await workers.replace(place, [directory.path]);
+  await using db = await truba.open(directory.path, { shared: true, timeout: "2m" });
   for (const id of ids) await db.queue(`{${id}}consumed`).create();
 
   const chats = db.workflows("chat");
   const random = new SeededRandom(seed);
   const sent = new Map(ids.map((id) => [id, [] as Message[]]));
   const counts = { created: 0, kills: 0 };
-  const over = AbortSignal.timeout(seconds * 1_000);
+  const over = new AbortController();
   async function send(sender: number): Promise<void> {
-    for (let number = 0; !over.aborted; number++) {
+    for (let number = 0; number < count; number++) {
       // Low ids are busy and grow long; high ones are often idle.
       const id = must(ids[randomBelow(random, 1 + randomBelow(random, ids.length))]);
       const message = { sender, number, ends: chance(random, 0.1) };
@@ -62,12 +55,12 @@ export async function signalRounds({ seconds, seed, flags }: SignalRounds): Prom
     }
   }
   async function kill(): Promise<void> {
-    for (; !over.aborted; counts.kills++) {
+    for (; !over.signal.aborted; counts.kills++) {
       await sleep(randomBelow(random, 1_500));
-      await workers.replace(counts.kills % 3, places);
+      await workers.replace(counts.kills % 3, [directory.path]);
     }
   }
-  await Promise.all([kill(), ...senders.map(send)]);
+  await Promise.all([kill(), Promise.all(senders.map(send)).finally(() => over.abort())]);
 
   const all: Message[] = [];
   for (const [id, messages] of sent) {

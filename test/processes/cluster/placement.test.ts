@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { connect } from "../../../src/embedded/connect.ts";
+import type { PlacementStatus } from "../../../src/protocol/cluster-status.ts";
 import { ProcessCluster } from "../../support/processes/cluster.ts";
-import { notBuilt, run } from "../../support/processes/program.ts";
-import { imbalanceOf, placementAt } from "../../long/scale/scale-rounds.ts";
+import { type ServerProcess, notBuilt, run } from "../../support/processes/program.ts";
 import { eventually } from "../../support/checks.ts";
 
 suite("a spread cluster", { skip: notBuilt }, () => {
@@ -41,3 +41,31 @@ suite("a spread cluster", { skip: notBuilt }, () => {
     assert.match(verified.stdout, /^Checkpoints +3 partitions/m);
   });
 });
+
+async function placementAt({ url }: ServerProcess): Promise<PlacementStatus> {
+  const response = await fetch(`${url}/v1/status`);
+  assert.equal(response.status, 200);
+  return ((await response.json()) as { placement: PlacementStatus }).placement;
+}
+
+/**
+ * Describes the imbalance, or returns `undefined` if these members hold all replicas and none is
+ * moving. Their replica counts must also differ by at most one, unless another member is down,
+ * which suspends rebalancing.
+ */
+function imbalanceOf(
+  { partitions, nodes }: PlacementStatus,
+  names: readonly string[],
+): string | undefined {
+  for (const { partition, state, replicas } of partitions) {
+    const settled = replicas.filter(
+      ({ name, role, move }) => names.includes(name) && role !== "learner" && move === undefined,
+    );
+    if (state !== "healthy" || replicas.length !== 3 || settled.length < 3)
+      return `partition ${partition} is ${state}: ${JSON.stringify(replicas)}`;
+  }
+  const counts = names.map((name) => nodes.find((node) => node.name === name)?.replicas ?? 0);
+  if (nodes.length > names.length || Math.max(...counts) - Math.min(...counts) <= 1)
+    return undefined;
+  return `the nodes have ${counts.join(", ")} replicas`;
+}

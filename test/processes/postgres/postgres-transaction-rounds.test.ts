@@ -15,7 +15,6 @@ test(
       seed: 1,
       transactions,
       rounds: 1,
-      isPooled: false,
       say: (line) => t.diagnostic(line),
     });
     assert.ok(committed >= transactions / 3, `only ${committed} transactions committed`);

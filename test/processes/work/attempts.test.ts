@@ -1,4 +1,4 @@
-/** Checks docs/reference/attempts.md with real processes. `npm run test:long` runs more tasks. */
+/** Checks docs/reference/attempts.md with real processes. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { attemptRounds } from "../../long/attempts/attempt-rounds.ts";

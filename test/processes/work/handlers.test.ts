@@ -1,4 +1,4 @@
-/** HTTP handlers with real processes. `npm run test:long` runs more sessions. */
+/** HTTP handlers with real processes. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";

@@ -1,13 +1,13 @@
-/** Questions with real processes. `npm run test:long` also kills nodes of clusters. */
+/** Questions with real processes. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { connect } from "../../../src/embedded/connect.ts";
-import { questionRounds } from "../../long/workflows/question-rounds.ts";
+import { questionRound } from "../../long/workflows/question-rounds.ts";
 import { ServerProcess, notBuilt, run } from "../../support/processes/program.ts";
 
 suite("questions with real processes", { skip: notBuilt }, () => {
   test("P3: 20 callers get their own answers through the takeover of a directory", async () => {
-    assert.match(await questionRounds(1), /^All held/);
+    assert.match(await questionRound(), /^All held/);
   });
 
   test("the shell prints an answer, and its advice after a short wait asks nothing twice", async () => {
