@@ -103,17 +103,16 @@ export const quickProcessSuites = filesOf(`
 export const slowUnitFiles = filesOf(`
   cli/commands/member-removal cli/commands/verify-documents cli/commands/verify-start
   cli/repl/routing client/attempts client/clocks client/documents/document-reconnect
-  client/documents/documents client/documents/request-ids client/full-node client/http/reclaim
-  client/isolation client/lost-partition client/queues/dead-tasks client/queues/failures
-  client/queues/keys client/queues/prefetch client/queues/tasks client/queues/workers client/reclaim
-  client/reconnect client/resp/routing client/sessions/lifecycle client/sessions/session-signals
-  client/stop-wait client/traced-caller client/workflows/announced-rules
-  client/workflows/busy-workers client/workflows/cache/long-histories client/workflows/children
-  client/workflows/conversations client/workflows/full-node client/workflows/full-queue
-  client/workflows/history-limits client/workflows/inferred-types client/workflows/isolation
-  client/workflows/leftovers client/workflows/list client/workflows/map-limits
-  client/workflows/map-views client/workflows/questions/answers client/workflows/questions/ways
-  client/workflows/random/ledger client/workflows/random/random client/workflows/retry/retry
+  client/documents/documents client/full-node client/http/reclaim client/isolation
+  client/lost-partition client/queues/dead-tasks client/queues/failures client/queues/keys
+  client/queues/prefetch client/queues/tasks client/queues/workers client/reclaim client/reconnect
+  client/resp/routing client/sessions/lifecycle client/sessions/session-signals client/stop-wait
+  client/traced-caller client/workflows/announced-rules client/workflows/busy-workers
+  client/workflows/cache/long-histories client/workflows/children client/workflows/conversations
+  client/workflows/full-node client/workflows/full-queue client/workflows/history-limits
+  client/workflows/inferred-types client/workflows/isolation client/workflows/leftovers
+  client/workflows/list client/workflows/map-limits client/workflows/map-views
+  client/workflows/questions/ways client/workflows/random/random client/workflows/retry/retry
   client/workflows/retry/retry-maps client/workflows/spread client/workflows/task-stops
   client/workflows/versions client/workflows/ways client/wrong-values cluster/failover
   cluster/full-majority cluster/joining/joining cluster/joining/restore-meeting cluster/last-copy
