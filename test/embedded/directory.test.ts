@@ -141,9 +141,13 @@ suite("an open data directory", { skip }, () => {
       fs.mkdirSync(dirname(join(place.data, name)), { recursive: true });
       fs.writeFileSync(join(place.data, name), String(bytes), "base64");
     }
+    {
+      await using db = await place.open();
+      assert.match(await db.metrics(), /^truba_feature_level 4$/m);
+      assert.match(place.lines.splice(0).join(), /at feature level 4; .* call db\.finishUpgrade/);
+      await db.finishUpgrade();
+    }
     await place.share();
-    await using db = await place.open();
-    assert.match(await db.metrics(), /^truba_feature_level 4$/m);
   });
 });
 

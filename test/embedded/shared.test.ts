@@ -137,7 +137,10 @@ suite("a shared directory", () => {
       await using other = await folder.open();
       assert.equal(await levelOf(other), level);
       assert.match(folder.warnings.join(), /call db\.finishUpgrade\(\)/);
-      const read = (name: string): string => fs.readFileSync(join(folder.path, name), "utf8");
+      const read = (name: string): string => {
+        const path = join(folder.path, name);
+        return fs.existsSync(path) ? fs.readFileSync(path, "utf8") : "";
+      };
       const files = level < 4 ? /^\{"pid".*\n\{"format":1/ : /^\{"format":3/;
       assert.match(read("owner.json") + read("node.json"), files);
       assert.deepEqual(await other.finishUpgrade(), { level: maxLevel });
