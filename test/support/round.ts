@@ -1,5 +1,5 @@
 /**
- * Every suite has a short round, which `npm test` runs, and a long one for `npm run test:long`.
+ * Every suite has a short round, which `npm test` runs, and a long one for `npm run test:release`.
  * `TEST_ROUND=long` selects the long round for any command.
  */
 const isLong = process.env["TEST_ROUND"] === "long";

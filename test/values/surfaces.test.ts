@@ -1,6 +1,6 @@
 /**
- * Values on disk through the library and the ports. The long round also runs all their ordinary
- * suites that way: see test/support/values-on-disk.ts.
+ * Values on disk through the library and the ports. `npm run test:release` also runs all their
+ * ordinary suites that way: see test/support/values-on-disk.ts.
  */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
