@@ -114,6 +114,10 @@ function reportOf(
       (each) => each.id === id && each.message.includes(`${type} "${name}" (a retry has set it`),
     );
   if (calls.some(isSetAside)) return "set aside";
+  const texts = [...evidence.reports, ...[...runs.values()].flatMap(({ error }) => error ?? [])];
+  const isLate = ({ type, name }: CallId): boolean =>
+    texts.some(({ message }) => message.includes(`${type} "${name}" (its item had failed`));
+  if (stop.what === "a rollback" && calls.slice(0, 1).some(isLate)) return "a late rollback";
   const isNamed = ({ type, name }: CallId): boolean =>
     type === "child" && stop.error?.includes(`child "${name}" (`) === true;
   if (calls.slice(0, 1).some(isNamed)) return "a child that was not undone";

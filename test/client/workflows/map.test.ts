@@ -177,6 +177,30 @@ test("a rollback in an item undoes only that item", async () => {
   assert.deepEqual(w.ran, ["a", "b", "undo b"]);
 });
 
+for (const isCaught of [true, false])
+  test(`a rollback in an item that has failed reports what stays, if the map's error is ${isCaught ? "caught" : "thrown"}`, async () => {
+    await using w = await workshop();
+    await w.deploy(async (ctx) => {
+      const map = ctx.map("m", ["a", "b"], async (inner, name) => {
+        await undoable(inner, w.ran, name);
+        if (name === "b") return inner.sleep("2s");
+        const late = inner.sleep("1s").then(() => inner.rollback());
+        await Promise.all([late, inner.step("mail", failing("down"), { attempts: 1 })]);
+      });
+      await (isCaught ? map.catch(() => {}) : map);
+    });
+    await w.start();
+    const { state, error } = await w.after("3s");
+    assert.deepEqual([state, w.ran], [isCaught ? "done" : "failed", ["a", "b"]]);
+    const left = /not undone: step "m\/0\/a" \(its item had failed before the rollback\); (\w+)/;
+    const [, remedy] = left.exec(error?.message ?? w.errors.join()) ?? [];
+    assert.equal(remedy, isCaught ? "check" : "cancel");
+    if (isCaught) return;
+    await w.runs.cancel("r");
+    await w.after("1s");
+    assert.deepEqual(w.ran.toSorted(), ["a", "b", "undo a", "undo b"]);
+  });
+
 function* endless() {
   for (;;) yield 1;
 }

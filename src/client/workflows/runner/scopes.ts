@@ -158,6 +158,7 @@ export class Scopes {
     const cause = this.#calls.place;
     this.#isUsed = true;
     return scope.afterRollbacks(async () => {
+      if (scope.isAbandoned && scope.state === "closed") this.#undos.missed(scope);
       if (rules > 1 && scope.state === "open") {
         scope.beginRollback(cause);
         if (scope.call !== undefined) this.#watched.add(scope.call);

@@ -21,7 +21,7 @@ export interface Undo {
   call?: Call | undefined;
   /** With `call`: selects the undos that its scope or rollback is running. */
   isDue?: (undo: Undo) => boolean;
-  /** The message of its last failure. */
+  /** The message of its last failure, or why it could not start. */
   failure?: string;
 }
 
@@ -111,6 +111,14 @@ export class Undos {
     undo.call = undefined;
     undo.failure = message;
     for (const each of this.stack.filter(must(undo.isDue))) this.#owed.add(each);
+  }
+
+  /** A rollback has come after its item had failed. Only a later stop can run these undos. */
+  missed(scope: Scope): void {
+    for (const undo of this.within(scope)) {
+      undo.failure ??= "its item had failed before the rollback";
+      this.#owed.add(undo);
+    }
   }
 
   /** Its undo comes last, so that its failure keeps no other undo of the stop from running. */
