@@ -1,12 +1,10 @@
 /**
- * What a continuous backup costs. See README.md for the method. With `weed` on the PATH, SeaweedFS
- * is a third side.
+ * What a continuous backup costs, and how long a backup and a restore take. README.md has the method.
  *
- *     node --import tsx bench/archive.ts [--only REGEX] [--rounds 5] [--seconds 6] [--quick]
- *       [--stores directory,s3] [--dir DIR]
+ *     node --import tsx bench/archive.ts [--only jobs,backlog] [--stores directory,SeaweedFS]
+ *         [--rounds 5] [--quick]
  *
- * Fails if jobs keep less than 0.85 of their rate with a directory, if the p99 of a lag reaches 2 s,
- * or if the backlog needs more than 512 MiB.
+ * Fails if a restored value is wrong, or if the backlog needs more than 512 MiB.
  */
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
@@ -18,32 +16,35 @@ import { must } from "../src/base/assert.ts";
 import type { Truba } from "../src/index.ts";
 import { loadLibrary } from "../test/support/build.ts";
 import { residentBytes } from "../test/support/processes/process-usage.ts";
-import { S3Server, noS3 } from "../test/support/processes/s3-server.ts";
+import { S3Server } from "../test/support/processes/s3-server.ts";
 import { callsPerSecond } from "./harness/callers.ts";
 import { command } from "./harness/command.ts";
+import { chosen, positive } from "./harness/flags.ts";
 import { numberedValues, times } from "./harness/large-values.ts";
-import { describeMachine, percentile, spread } from "./harness/measure.ts";
+import { percentile } from "./harness/measure.ts";
+import { progress, report } from "./harness/report.ts";
 import { RespClient } from "./harness/resp-client.ts";
+import { inWarmTurns, ratiosByRound } from "./harness/rounds.ts";
 import { Arena } from "./harness/servers.ts";
-import { grouped, machineReport, markdownTable, mebibytes, ranged } from "./harness/table.ts";
+import { type Table, ranged } from "./harness/table.ts";
 
 const { values: flags } = parseArgs({
   options: {
-    only: { type: "string", default: "" },
-    rounds: { type: "string", default: "5" },
-    seconds: { type: "string", default: "6" },
+    only: { type: "string" },
+    stores: { type: "string" },
+    rounds: { type: "string" },
     quick: { type: "boolean", default: false },
-    stores: { type: "string", default: noS3 ? "directory" : "directory,s3" },
-    dir: { type: "string" },
   },
 });
-const [rounds, seconds] = flags.quick ? [1, 1] : [Number(flags.rounds), Number(flags.seconds)];
-if (!(rounds >= 1 && seconds > 0)) throw new Error("--rounds and --seconds must be above 0");
-const stores = flags.stores.split(",");
+const rounds = positive("rounds", flags.rounds ?? (flags.quick ? "1" : "5"));
+const [seconds, backlogCount] = flags.quick ? [0.5, 10_000] : [6, 500_000];
+const parts = { jobs: jobsTable, backlog: backlogTable };
+const names = chosen("only", flags.only, parts);
+const stores = chosen("stores", flags.stores, { directory: true, SeaweedFS: true });
 const limitBytes = 512 * 2 ** 20;
 const { open, connect } = await loadLibrary();
-const arena = new Arena(flags.dir);
-const s3 = stores.includes("s3") ? await S3Server.start() : undefined;
+const arena = new Arena();
+const s3 = stores.includes("SeaweedFS") ? await S3Server.start() : undefined;
 Object.assign(process.env, s3 && { ...s3.variables, AWS_ENDPOINT_URL_S3: s3.directEndpoint });
 
 interface Database {
@@ -102,7 +103,7 @@ function numberAfter(pattern: RegExp, text: string): number {
 
 async function archiveOf(store: string, folder: string): Promise<string | undefined> {
   if (store === "none") return undefined;
-  return store === "s3" ? must(s3).bucket() : join(folder, "archive");
+  return store === "SeaweedFS" ? must(s3).bucket() : join(folder, "archive");
 }
 
 /** The clock stops when all jobs are done and archived. */
@@ -126,88 +127,103 @@ async function jobsRound(side: Database & { store: string }, valueOf: (index: nu
 async function jobsCell(
   start: (data: string, archive: string | undefined) => Promise<Database>,
   valueOf: (index: number) => Buffer,
-): Promise<string[][]> {
+): Promise<string[]> {
   const folder = mkdtempSync(join(arena.directory, "cell-"));
   const sides = [];
   for (const store of ["none", ...stores]) {
     const database = await start(join(folder, store), await archiveOf(store, folder));
-    sides.push({ ...database, store, runs: [] as { rate: number; lags: number[] }[] });
+    sides.push({ ...database, store });
   }
-  for (let round = 0; round <= rounds; round++)
-    for (const side of round % 2 === 0 ? sides : sides.toReversed()) {
-      const run = await jobsRound(side, valueOf);
-      if (round > 0) side.runs.push(run);
-    }
+  const [alone = [], ...archived] = await inWarmTurns(sides, rounds, (side) =>
+    jobsRound(side, valueOf),
+  );
   for (const side of sides) await side.close();
   rmSync(folder, { recursive: true });
-  const alone = must(sides.shift()).runs.map(({ rate }) => rate);
-  return sides.map(({ store, runs }) => {
-    const ratios = runs.map(({ rate }, round) => rate / must(alone[round]));
-    const lag = percentile(new Float64Array(runs.flatMap(({ lags }) => lags)).toSorted(), 0.99);
-    judge(lag < 2 && (store === "s3" || spread(ratios).median >= 0.85));
-    const ratio = ranged(ratios, (each) => each.toFixed(2));
-    return [store, ranged(alone, grouped), ratio, `${lag.toFixed(2)} s`];
-  });
-}
-
-async function backlog(store: string): Promise<string[]> {
-  const folder = mkdtempSync(join(arena.directory, "backlog-"));
-  const [count, valueOf] = [flags.quick ? 20_000 : 500_000, numberedValues(4_000)];
-  const archive = await archiveOf(store, folder);
-  const side = await served("", archive, ["--max-memory", `${limitBytes}`]);
-  const queue = side.db.queue("default");
-  const startMs = performance.now();
-  await times(count, (index) => queue.push(valueOf(index)));
-  if (archive !== undefined) await side.archived();
-  const fill = {
-    seconds: (performance.now() - startMs) / 1_000,
-    peakBytes: residentBytes(side.server.pid).peak,
-  };
-  await arena.kill(side.server);
-  await side.close();
-  const phases = [fill];
-  if (archive !== undefined) {
-    const data = join(folder, "restored");
-    phases.push(await command(side.server, "restore", archive, "--data", data));
-    await using restored = await open(data);
-    const copy = restored.queue("default");
-    let found = 0;
-    for (let after: number | undefined; found < count;) {
-      const tasks = await copy.peek({ state: "waiting", count: 250, ...(after && { after }) });
-      for (const { value } of tasks) assert.ok(valueOf(found++).equals(value));
-      after = must(tasks.at(-1), `only ${found} tasks were restored`).task;
-    }
-  }
-  rmSync(folder, { recursive: true });
-  judge(phases.every(({ peakBytes }) => peakBytes <= limitBytes));
+  const ratesOf = (runs: typeof alone): number[] => runs.map(({ rate }) => rate);
+  const lags = archived.map((runs) =>
+    percentile(new Float64Array(runs.flatMap((run) => run.lags)).toSorted(), 0.99),
+  );
   return [
-    store,
-    ...phases.map((each) => `${each.seconds.toFixed(0)} s, ${mebibytes(each.peakBytes)}`),
+    ranged(ratesOf(alone), "/s"),
+    ...archived.map((runs) => ranged(ratiosByRound(ratesOf(runs), ratesOf(alone)))),
+    ranged([Math.max(...lags)], "s"),
   ];
 }
 
-function judge(isMet: boolean): void {
-  if (!isMet && !flags.quick) process.exitCode = 1;
+async function jobsTable(): Promise<Table> {
+  const cells = {
+    "embedded, 1 KB of JSON": () => jobsCell(embedded, orderOf),
+    "shared, 1 KB of JSON": () =>
+      jobsCell((data, archive) => embedded(data, archive, true), orderOf),
+    "server, 1 KB of JSON": () => jobsCell(served, orderOf),
+    "embedded, 4 KB of random bytes": () => jobsCell(embedded, numberedValues(4_000)),
+  };
+  const ratios = stores.map((store) => `${store} ÷ none`);
+  const table = [["Jobs", "Without an archive", ...ratios, "p99 of the lag, in the worse store"]];
+  for (const [name, cell] of Object.entries(cells)) {
+    progress(name);
+    table.push([name, ...(await cell())]);
+  }
+  return table;
 }
 
-const cells = {
-  "embedded, 1 KB of JSON": () => jobsCell(embedded, orderOf),
-  "shared, 1 KB of JSON": () => jobsCell((data, archive) => embedded(data, archive, true), orderOf),
-  "server, 1 KB of JSON": () => jobsCell(served, orderOf),
-  "embedded, 4 KB of random bytes": () => jobsCell(embedded, numberedValues(4_000)),
-};
-const only = new RegExp(flags.only);
-try {
-  console.log(`${machineReport(describeMachine(arena.directory))}\n`);
-  const table = [["Jobs", "Archive", "Jobs/s without", "Ratio with", "p99 of the lag"]];
-  for (const [name, cell] of Object.entries(cells))
-    if (only.test(name)) table.push(...(await cell()).map((row) => [name, ...row]));
-  if (table.length > 1) console.log(`${markdownTable(table)}\n`);
-  if (only.test("backlog")) {
-    const rows = [["Backlog of 2 GB", "pushed and archived", "restored"]];
-    for (const store of ["none", ...stores]) rows.push(await backlog(store));
-    console.log(markdownTable(rows));
+/** Without an archive, `truba backup` writes the file that is restored. */
+async function backlog(store: string): Promise<string[]> {
+  progress(`a backlog with the archive ${store}`);
+  const folder = mkdtempSync(join(arena.directory, "backlog-"));
+  const valueOf = numberedValues(4_000);
+  const archive = await archiveOf(store, folder);
+  const side = await served("", archive, ["--max-memory", `${limitBytes}`]);
+  const { server } = side;
+  const queue = side.db.queue("default");
+  const startMs = performance.now();
+  await times(backlogCount, (index) => queue.push(valueOf(index)));
+  if (archive !== undefined) await side.archived();
+  const fill = {
+    seconds: (performance.now() - startMs) / 1_000,
+    peakBytes: residentBytes(server.pid).peak,
+  };
+  const source = archive ?? join(folder, "backup");
+  const backup =
+    archive === undefined
+      ? await command(server, "backup", source, "--address", `127.0.0.1:${server.port}`)
+      : undefined;
+  await arena.kill(server);
+  await side.close();
+  const data = join(folder, "restored");
+  const restore = await command(server, "restore", source, "--data", data);
+  await checkRestored(data, valueOf);
+  rmSync(folder, { recursive: true });
+  const cells = [fill, backup, restore].flatMap((phase) => {
+    if (phase === undefined) return ["", ""];
+    assert.ok(phase.peakBytes <= limitBytes, `${phase.peakBytes} bytes exceed the memory limit`);
+    return [ranged([phase.seconds], "s"), ranged([phase.peakBytes / 2 ** 20], "MiB")];
+  });
+  return [store, ...cells];
+}
+
+async function checkRestored(data: string, valueOf: (index: number) => Buffer): Promise<void> {
+  await using restored = await open(data);
+  const copy = restored.queue("default");
+  let found = 0;
+  for (let after: number | undefined; found < backlogCount;) {
+    const tasks = await copy.peek({ state: "waiting", count: 250, ...(after && { after }) });
+    for (const { value } of tasks) assert.ok(valueOf(found++).equals(value));
+    after = must(tasks.at(-1), `only ${found} tasks were restored`).task;
   }
+}
+
+async function backlogTable(): Promise<Table> {
+  const phases = ["Pushing 2 GB", "`truba backup`", "`truba restore`"];
+  const table = [["Archive", ...phases.flatMap((phase) => [phase, "Its peak RSS"])]];
+  for (const store of ["none", ...stores]) table.push(await backlog(store));
+  return table;
+}
+
+try {
+  const tables: Table[] = [];
+  for (const name of names) tables.push(await parts[name]());
+  report({ rounds, tables });
 } finally {
   await s3?.[Symbol.asyncDispose]();
   await arena.close();

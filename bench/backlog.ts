@@ -2,7 +2,7 @@
  * A backlog of 20 GB in tasks of 4 KB, on one node with `--max-memory 512MiB`. See README.md for
  * the method.
  *
- *     node --import tsx bench/backlog.ts [--gigabytes 20] [--quick] [--dir DIR]
+ *     node --import tsx bench/backlog.ts [--gigabytes 20] [--quick]
  *
  * Fails if a task is wrong, missing or out of order, or if memory exceeds the limit.
  */
@@ -10,65 +10,65 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { closeSync, openSync, readdirSync } from "node:fs";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { must } from "../src/base/assert.ts";
 import { systemErrorCode } from "../src/base/errors.ts";
+import { loadLibrary } from "../test/support/build.ts";
 import { residentBytes, writtenBytes } from "../test/support/processes/process-usage.ts";
-import { connectBuilt } from "./harness/engines/libraries.ts";
+import { positive } from "./harness/flags.ts";
 import { numberedValues, times } from "./harness/large-values.ts";
-import { describeMachine, directoryBytes } from "./harness/measure.ts";
+import { progress, report } from "./harness/report.ts";
 import { RespClient } from "./harness/resp-client.ts";
 import { Arena, type RunningServer } from "./harness/servers.ts";
-import { grouped, machineReport, mebibytes, ranged, spreadText } from "./harness/table.ts";
+import { type Figures, figureRows } from "./harness/table.ts";
 
 const limitBytes = 512 * 2 ** 20;
 const segmentBytes = 64 * 2 ** 20;
 const taskBytes = 4_096;
-const restartsCount = 5;
-/** The drain alternates between cold and cached stretches of this many tasks. */
-const stretchCount = 50_000;
 
 const { values: flags } = parseArgs({
   options: {
     gigabytes: { type: "string", default: "20" },
     quick: { type: "boolean", default: false },
-    dir: { type: "string" },
   },
 });
-const gigabytes = flags.quick ? 1 : Number(flags.gigabytes);
-if (!(gigabytes >= 1)) throw new Error(`--gigabytes is ${flags.gigabytes}; it must be 1 or more`);
-const count = 2 * stretchCount * Math.ceil((gigabytes * 1e9) / taskBytes / (2 * stretchCount));
+const rounds = flags.quick ? 1 : 5;
+/** The drain alternates between cold and cached stretches of this many tasks. */
+const stretchCount = flags.quick ? 10_000 : 50_000;
+const wantedCount = flags.quick ? 0 : (positive("gigabytes", flags.gigabytes) * 1e9) / taskBytes;
+/** The first pair of stretches warms up. */
+const pairsCount = Math.max(2, Math.ceil(wantedCount / (2 * stretchCount)));
+const count = 2 * stretchCount * pairsCount;
 const valueOf = numberedValues(taskBytes);
-const arena = new Arena(flags.dir);
+const arena = new Arena();
+const { connect } = await loadLibrary();
 
 function start(data?: string): Promise<RunningServer> {
   return arena.start("truba", data, ["--max-memory", `${limitBytes}`]);
 }
 
-function peakOf({ pid }: RunningServer): string {
+function peakMiB({ pid }: RunningServer): number {
   const { peak } = residentBytes(pid);
-  if (peak > limitBytes) process.exitCode = 1;
-  return `peak RSS ${mebibytes(peak)}`;
+  assert.ok(peak <= limitBytes, `the node used ${peak} bytes; its limit is ${limitBytes}`);
+  return peak / 2 ** 20;
 }
 
-/** Returns the data directory of a node that was killed after its last push. */
-async function fill(tasksCount: number): Promise<string> {
+/** `data` is the directory of a node that was killed after its last push. */
+async function fill(tasksCount: number): Promise<{ data: string; figures: Figures }> {
   const server = await start();
-  const db = await connectBuilt(`127.0.0.1:${server.port}`);
+  const db = await connect(`127.0.0.1:${server.port}`);
   const queue = db.queue("backlog");
   await queue.create();
   const startMs = performance.now();
   await times(tasksCount, (index) => queue.push(valueOf(index)));
-  const rate = grouped((1_000 * tasksCount) / (performance.now() - startMs));
-  const written = (writtenBytes(server.pid) / tasksCount / taskBytes).toFixed(3);
-  if (tasksCount > 0)
-    console.log(
-      `fill: ${grouped(count)} tasks, ${rate}/s, written ${written} ×, ${peakOf(server)}`,
-    );
+  const figures = {
+    "rate [/s]": (1_000 * tasksCount) / (performance.now() - startMs),
+    "bytes written ÷ the payload": writtenBytes(server.pid) / tasksCount / taskBytes,
+    "peak RSS [MiB]": peakMiB(server),
+  };
   await db.close();
   await arena.kill(server);
-  return server.data;
+  return { data: server.data, figures };
 }
 
 /** The seconds from the start of a process until it has counted the tasks. */
@@ -84,18 +84,15 @@ async function restart(data: string, tasksCount: number): Promise<number> {
   return seconds;
 }
 
-async function restarts(data: string): Promise<void> {
-  const emptyData = await fill(0);
-  const full: number[] = [];
-  const empty: number[] = [];
-  for (let round = 0; round < restartsCount; round++) {
-    full.push(await restart(data, count));
-    empty.push(await restart(emptyData, 0));
+async function restarts(data: string): Promise<Figures[]> {
+  const empty = await fill(0);
+  const figures: Figures[] = [];
+  while (figures.length < rounds) {
+    const seconds = await restart(data, count);
+    const added = seconds - (await restart(empty.data, 0));
+    figures.push({ "time [s]": seconds, "the part beyond an empty node's [s]": added });
   }
-  const added = full.map((seconds, round) => seconds - must(empty[round]));
-  console.log(
-    `restart: ${spreadText(full, 2)} s; empty ${spreadText(empty, 2)} s; added ${spreadText(added, 2)} s`,
-  );
+  return figures;
 }
 
 /** Reads the files of the next stretch into the page cache, or evicts them from it. */
@@ -115,9 +112,9 @@ function prepareCache(data: string, state: "cached" | "cold"): void {
   }
 }
 
-async function drain(data: string): Promise<void> {
+async function drain(data: string): Promise<Figures[]> {
   const server = await start(data);
-  const db = await connectBuilt(`127.0.0.1:${server.port}`);
+  const db = await connect(`127.0.0.1:${server.port}`);
   const queue = db.queue("backlog");
   const tasks = queue.consume({ prefetch: 256, lease: "1h" })[Symbol.asyncIterator]();
   const rates = { cold: [] as number[], cached: [] as number[] };
@@ -137,21 +134,24 @@ async function drain(data: string): Promise<void> {
     }
   assert.deepEqual(await queue.count(), { waiting: 0, delayed: 0, leased: 0, dead: 0 });
   await db.close();
-  // The first pair warms up.
-  const ratios = rates.cold.map((rate, round) => rate / must(rates.cached[round])).slice(1);
-  console.log(
-    `drain: every task is right; cold ${ranged(rates.cold.slice(1), grouped)}/s, ${spreadText(ratios, 2)} × cached, ${peakOf(server)}`,
-  );
-  await sleep(5_000);
-  console.log(`directory 5 s later: ${mebibytes(directoryBytes(data))}`);
+  const peak = peakMiB(server);
+  const pairs = rates.cold.map((rate, pair) => ({
+    "rate with a cold page cache [/s]": rate,
+    "that rate ÷ the rate with a warm one": rate / must(rates.cached[pair]),
+    "peak RSS [MiB]": peak,
+  }));
+  return pairs.slice(1);
 }
 
 try {
-  console.log(`${machineReport(describeMachine(arena.directory))}\n`);
-  const data = await fill(count);
-  console.log(`directory: ${mebibytes(directoryBytes(data))}`);
-  await restarts(data);
-  await drain(data);
+  progress("filling");
+  const { data, figures } = await fill(count);
+  const table = [["Figure", "Truba"], ...figureRows("fill", [[figures]])];
+  progress("restarting");
+  table.push(...figureRows("restart after kill -9", [await restarts(data)]));
+  progress("draining");
+  table.push(...figureRows("drain", [await drain(data)]));
+  report({ rounds, tables: [table] });
 } finally {
   await arena.close();
 }

@@ -1,109 +1,85 @@
 /**
- * Truba's document replica beside yjs, automerge and loro, in turns: the map and list cells of
- * crdt-benchmarks, and a healing partition. `documents-cluster.ts` adds disk and network.
+ * Truba's document replica beside Yjs, Automerge and Loro: the map and list cells of
+ * crdt-benchmarks, and a healing partition. README.md has the method.
  *
- *     node --import tsx bench/documents.ts [--only B1.8,heal] [--libraries truba,yjs] [--rounds N]
+ *     node --import tsx bench/documents.ts [--only B1.8,heal] [--rounds 5] [--quick]
  */
 import { fork } from "node:child_process";
-import type { ChildProcess } from "node:child_process";
-import { cpus, release } from "node:os";
-import { fileURLToPath } from "node:url";
+import { once } from "node:events";
 import { parseArgs } from "node:util";
-import type { Answer, Question } from "./harness/documents/documents-worker.ts";
-import { cells } from "./harness/documents/cells.ts";
-import { libraryNames } from "./harness/documents/library.ts";
-import type { LibraryName } from "./harness/documents/library.ts";
-import { bytesReport, timesReport, verdictsReport } from "./harness/documents/report.ts";
-import type { Run, Runs } from "./harness/documents/report.ts";
+import { must } from "../src/base/assert.ts";
+import { type CellName, type Measurement, cells, patienceMs } from "./harness/documents/cells.ts";
+import { type LibraryName, libraryNames } from "./harness/documents/library.ts";
+import { chosen, positive } from "./harness/flags.ts";
+import { spread } from "./harness/measure.ts";
+import { progress, report } from "./harness/report.ts";
+import { inTurns } from "./harness/rounds.ts";
+import { grouped, ranged, rounded } from "./harness/table.ts";
 
-const workerPath = fileURLToPath(new URL("harness/documents/documents-worker.ts", import.meta.url));
-const roundCount = 5;
-/** A slower cell is measured only once. */
+/** A library that needs longer for a cell, with its checks, is measured only once. */
 const slowMs = 2_500;
 
-const { values } = parseArgs({
+const { values: flags } = parseArgs({
   options: {
     only: { type: "string" },
-    libraries: { type: "string", default: libraryNames.join(",") },
-    rounds: { type: "string", default: String(roundCount) },
+    rounds: { type: "string" },
+    quick: { type: "boolean", default: false },
   },
 });
-const wanted = values.only?.split(",");
-const names = libraryNames.filter((name) => values.libraries.split(",").includes(name));
-const chosen = cells.filter(({ name }) => wanted === undefined || wanted.includes(name));
-const rounds = Number(values.rounds);
+const rounds = positive("rounds", flags.rounds ?? (flags.quick ? "1" : "5"));
+const names = chosen("only", flags.only, cells);
 
-class Worker {
-  readonly name: LibraryName;
-  readonly #child: ChildProcess;
-
-  constructor(name: LibraryName) {
-    this.name = name;
-    this.#child = fork(workerPath, [name], {
-      execArgv: ["--expose-gc", "--max-old-space-size=4096", "--import", "tsx"],
-      // Unlike JSON, this preserves Infinity in results.
-      serialization: "advanced",
-    });
-  }
-
-  ask(question: Question): Promise<Answer> {
-    return new Promise((resolve, reject) => {
-      const ended = (code: number | null): void =>
-        reject(new Error(`the process of ${this.name} ended with code ${code}`));
-      this.#child.once("exit", ended);
-      this.#child.once("message", (answer: Answer) => {
-        this.#child.off("exit", ended);
-        if (answer.error === undefined) resolve(answer);
-        else reject(new Error(`${this.name}: ${answer.error}`));
-      });
-      this.#child.send(question);
-    });
-  }
-
-  stop(): void {
-    this.#child.kill();
-  }
+function startWorker(library: LibraryName) {
+  const child = fork(new URL("harness/documents/documents-worker.ts", import.meta.url), [library], {
+    execArgv: ["--max-old-space-size=4096", "--import", "tsx"],
+    // Unlike JSON, this preserves Infinity in results.
+    serialization: "advanced",
+  });
+  // The worker has printed its error. The others end with their channel.
+  child.on("exit", (code) => code === 0 || process.exit(1));
+  return child;
 }
 
-const workers = names.map((name) => new Worker(name));
-const started = performance.now();
-const runs: Runs = new Map(chosen.map(({ name }) => [name, new Map<LibraryName, Run[]>()]));
-try {
-  for (let round = 0; round < rounds; round++) await playRound(round);
-} finally {
-  for (const worker of workers) worker.stop();
-}
-tell();
-
-/** The libraries take turns within each cell, in rotating order. */
-async function playRound(round: number): Promise<void> {
-  for (const [at, { name }] of chosen.entries()) {
-    for (let turn = 0; turn < workers.length; turn++) {
-      const worker = workers[(turn + at + round) % workers.length];
-      const found = runs.get(name);
-      if (worker === undefined || found === undefined) continue;
-      const before = found.get(worker.name) ?? [];
-      if (before.some(({ wholeMs }) => wholeMs > slowMs)) continue;
-      const start = performance.now();
-      const { measured, otherPercent } = await worker.ask({ cell: name });
-      if (measured === undefined) continue;
-      const wholeMs = performance.now() - start;
-      found.set(worker.name, [...before, { ...measured, otherPercent, wholeMs }]);
-      process.stderr.write(
-        `round ${round + 1} ${name} ${worker.name}: ${measured.timeMs.toFixed(1)} ms\n`,
-      );
-    }
-  }
+/** Returns the rounds of each library. */
+async function measure(name: CellName): Promise<Measurement[][]> {
+  progress(name);
+  const slow = new Set<unknown>();
+  const results = await inTurns(workers, rounds, async (worker) => {
+    if (slow.has(worker)) return [];
+    const startMs = performance.now();
+    worker.send(name);
+    const [measured] = await once(worker, "message");
+    if (performance.now() - startMs > slowMs) slow.add(worker);
+    return [measured as Measurement];
+  });
+  return results.map((own) => own.flat());
 }
 
-function tell(): void {
-  console.log(
-    `${cpus().length} cores, ${cpus()[0]?.model ?? "unknown"}; Linux ${release()}; Node ${process.version}; ${((performance.now() - started) / 1_000).toFixed(0)} s`,
-  );
-  if (chosen.length > 0) {
-    console.log(`\n${timesReport(chosen, names, runs)}`);
-    console.log(`\n${bytesReport(chosen, names, runs)}`);
-  }
-  const verdicts = verdictsReport(runs);
-  if (verdicts !== "") console.log(`\n${verdicts}`);
+/** A time is Infinity if it exceeds the patience, so a ratio with it is only a bound. */
+function timeCells([own = [], ...others]: readonly number[][]): string[] {
+  const ownMs = spread(own).median;
+  const ratios = others.map((other) => {
+    const otherMs = spread(other).median;
+    if (ownMs === Infinity) return otherMs === Infinity ? "" : `< ${rounded(otherMs / patienceMs)}`;
+    return otherMs === Infinity ? `> ${rounded(patienceMs / ownMs)}` : rounded(otherMs / ownMs);
+  });
+  if (ownMs === Infinity) return [`> ${grouped(patienceMs)} ms`, ...ratios];
+  return [ranged(own.includes(Infinity) ? [ownMs] : own, "ms"), ...ratios];
 }
+
+const workers = libraryNames.map(startWorker);
+await Promise.all(workers.map((worker) => once(worker, "message")));
+const table = [["Load", "Time", "Speed ÷ Yjs", "÷ Automerge", "÷ Loro", "Size ÷ Yjs"]];
+for (const name of names) {
+  const results = await measure(name);
+  const figures = (figure: keyof Measurement): number[][] =>
+    results.map((own) => own.map((each) => must(each[figure])));
+  const [ownBytes, yjsBytes] = figures("documentBytes").map((own) => spread(own).median);
+  const size = rounded(must(ownBytes) / must(yjsBytes));
+  table.push([`${name}: ${cells[name].title}`, ...timeCells(figures("timeMs")), size]);
+  if (results[0]?.[0]?.singleMs === undefined) continue;
+  table.push([`${name} one by one`, ...timeCells(figures("singleMs"))]);
+  table.push([`${name} one by one, in reverse order`, ...timeCells(figures("reverseMs"))]);
+}
+for (const worker of workers) worker.disconnect();
+report({ rounds, tables: [table] });

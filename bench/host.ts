@@ -1,22 +1,24 @@
 /**
- * What Truba costs the application that owns a shared directory. See README.md for the method.
+ * What Truba costs the application that embeds it. README.md has the method.
  *
- *     node --import tsx bench/host.ts [--against CHECKOUT] [--only steady,slow,lone,stall,open]
- *         [--rounds 5] [--quick] [--dir DIR]
+ *     node --import tsx bench/host.ts [--against CHECKOUT] [--rounds 5] [--quick]
+ *         [--only bare,steady,slow,lone,stall,open,takeover,idle,cold]
  */
 import { cpSync, mkdtempSync, rmSync } from "node:fs";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
-import { must } from "../src/base/assert.ts";
 import { builtLibrary, libraryBeside } from "../test/support/build.ts";
+import { PostgresServer } from "../test/support/postgres/postgres-server.ts";
 import { chosen, positive } from "./harness/flags.ts";
-import type { Figures, HostCalls, HostSetup } from "./harness/host/host-process.ts";
-import { describeMachine } from "./harness/measure.ts";
+import type { HostCalls, HostSetup } from "./harness/host/host-process.ts";
+import { treeSeconds } from "./harness/measure.ts";
 import { MeasuredProcess } from "./harness/measured-process.ts";
-import { inTurns, ratiosByRound } from "./harness/rounds.ts";
-import { Arena, earlierBuild } from "./harness/servers.ts";
+import { progress, report } from "./harness/report.ts";
+import { inTurns, inWarmTurns } from "./harness/rounds.ts";
+import { Arena, otherBuild } from "./harness/servers.ts";
 import { shimEnvironment } from "./harness/sync-shim.ts";
-import { grouped, machineReport, markdownTable, ranged, rounded } from "./harness/table.ts";
+import { type Figures, figureRows, grouped } from "./harness/table.ts";
 
 type Host = MeasuredProcess<HostCalls>;
 
@@ -26,27 +28,56 @@ const { values: flags } = parseArgs({
     only: { type: "string" },
     rounds: { type: "string" },
     quick: { type: "boolean", default: false },
-    dir: { type: "string" },
   },
 });
 const rounds = positive("rounds", flags.rounds ?? (flags.quick ? "1" : "5"));
-const { warmSeconds, turnSeconds, stallSeconds, tasksCount } = flags.quick
-  ? { warmSeconds: 1, turnSeconds: 1, stallSeconds: 1, tasksCount: 20_000 }
-  : { warmSeconds: 12, turnSeconds: 3, stallSeconds: 4, tasksCount: 400_000 };
+const { warmSeconds, turnSeconds, stallSeconds, idleSeconds, tasksCount, scale } = flags.quick
+  ? {
+      warmSeconds: 1,
+      turnSeconds: 1,
+      stallSeconds: 1,
+      idleSeconds: 1,
+      tasksCount: 20_000,
+      scale: 0.1,
+    }
+  : {
+      warmSeconds: 12,
+      turnSeconds: 3,
+      stallSeconds: 4,
+      idleSeconds: 10,
+      tasksCount: 400_000,
+      scale: 1,
+    };
 const libraries = [builtLibrary];
-if (flags.against !== undefined) libraries.push(libraryBeside(earlierBuild(flags.against)));
+if (flags.against !== undefined) libraries.push(libraryBeside(otherBuild(flags.against)));
 
 const steady = (host: Host) => host.call("steady", turnSeconds);
 const lone = (host: Host) => host.call("lone", 20);
+/** Each part has loads by their title. A load returns the rounds of each build. */
 const parts = {
-  steady: { title: "500 jobs a second", measure: () => onWarmHosts(0, steady) },
-  slow: { title: "500 jobs a second, syncs of 2 ms", measure: () => onWarmHosts(2, steady) },
-  lone: { title: "A lone job, syncs of 2 ms", measure: () => onWarmHosts(2, lone) },
-  stall: { title: `A sync of ${stallSeconds} s`, measure: stalls },
-  open: { title: `Opening ${grouped(tasksCount)} tasks`, measure: openings },
+  bare: { "without a database": bare },
+  steady: { "500 jobs a second": () => onWarmHosts(0, steady) },
+  slow: { "500 jobs a second, syncs of 2 ms": () => onWarmHosts(2, steady) },
+  lone: { "a lone job, syncs of 2 ms": () => onWarmHosts(2, lone) },
+  stall: { [`a sync of ${stallSeconds} s`]: stalls },
+  open: { [`opening ${grouped(tasksCount)} tasks`]: openings },
+  takeover: bySize("a takeover", [10, 200], takeovers),
+  idle: { "idle on PostgreSQL": idleInstances },
+  cold: bySize("a cold start on PostgreSQL", [10, 100], coldStarts),
 };
 const names = chosen("only", flags.only, parts);
-const arena = new Arena(flags.dir);
+const arena = new Arena();
+
+function bySize(
+  title: string,
+  sizes: number[],
+  measure: (megabytes: number) => Promise<Figures[][]>,
+) {
+  const scaled = sizes.map((megabytes) => megabytes * scale);
+  return Object.fromEntries(
+    scaled.map((size) => [`${title} with ${size} MB`, () => measure(size)]),
+  );
+}
 
 function freshSetup(library: string): HostSetup {
   return { library, data: mkdtempSync(join(arena.directory, "data-")) };
@@ -69,6 +100,12 @@ async function onNewHost(setup: HostSetup, measure: (host: Host) => Promise<Figu
   } finally {
     rmSync(setup.data, { recursive: true });
   }
+}
+
+/** The load generator alone, which is the same for both builds. */
+async function bare(): Promise<Figures[][]> {
+  const figures = Object.entries(await onNewHost(freshSetup(builtLibrary), steady));
+  return [[Object.fromEntries(figures.filter(([name]) => /main thread|RSS/.test(name)))]];
 }
 
 async function onWarmHosts(syncMs: number, measure: (host: Host) => Promise<Figures>) {
@@ -101,7 +138,7 @@ async function openings(): Promise<Figures[][]> {
   const originals = libraries.map(freshSetup);
   for (const original of originals) {
     await using host = await startHost(original);
-    await host.call("fill", tasksCount);
+    await host.call("fill", tasksCount, 200, "close");
   }
   return inTurns(originals, rounds, ({ library, data }) => {
     const copy = freshSetup(library);
@@ -110,26 +147,70 @@ async function openings(): Promise<Figures[][]> {
   });
 }
 
-function rowsOf(title: string, builds: readonly Figures[][]): string[][] {
-  const rows = Object.keys(must(builds[0]?.[0])).map((name) => {
-    const [own = [], other] = builds.map((build) => build.map((round) => must(round[name])));
-    const columns = other === undefined ? [own] : [own, other, ratiosByRound(own, other)];
-    return [name, ...columns.map((values) => ranged(values, rounded))];
+/** The owner is killed beside three processes, none of which has run a node before. */
+function takeovers(megabytes: number): Promise<Figures[][]> {
+  return inTurns(libraries, rounds, (library) => {
+    const setup = freshSetup(library);
+    return onNewHost(setup, async (owner) => {
+      await owner.call("fill", 1_000 * megabytes, 1_000, "stay");
+      await using first = await startHost(setup);
+      await using second = await startHost(setup);
+      await using third = await startHost(setup);
+      const others = [first, second, third];
+      for (const host of others) await host.call("share");
+      const pauses = Promise.all(others.map((host) => host.call("longestPushMs", 1.5)));
+      await sleep(300);
+      await owner[Symbol.asyncDispose]();
+      return { "pause after a kill [ms]": Math.max(...(await pauses)) };
+    });
   });
-  return [[`**${title}**`], ...rows];
+}
+
+/** Each build has a database of its own, whose CPU time and WAL are all due to the instance. */
+async function idleInstances(): Promise<Figures[][]> {
+  const builds: Figures[][] = [];
+  for (const library of libraries) {
+    await using database = await PostgresServer.create();
+    await using host = await startHost(freshSetup(library));
+    await host.call("openLog", database.url);
+    const walBytes = async () =>
+      Number(await database.sql("SELECT pg_current_wal_insert_lsn() - '0/0'"));
+    const measured = await inWarmTurns([host], rounds, async () => {
+      const before = { wal: await walBytes(), seconds: treeSeconds(database.pid) };
+      return {
+        ...(await host.call("idle", idleSeconds)),
+        "CPU of the database [%]":
+          (100 * (treeSeconds(database.pid) - before.seconds)) / idleSeconds,
+        "WAL of the database [bytes/s]": ((await walBytes()) - before.wal) / idleSeconds,
+      };
+    });
+    builds.push(...measured);
+  }
+  return builds;
+}
+
+/** The first start is discarded, because it may store a checkpoint that was still due. */
+async function coldStarts(megabytes: number): Promise<Figures[][]> {
+  await using database = await PostgresServer.create();
+  const builds = libraries.map((library, at) => ({ library, schema: `build_${at}` }));
+  for (const { library, schema } of builds) {
+    await using host = await startHost(freshSetup(library));
+    await host.call("fillLog", database.url, schema, megabytes);
+  }
+  return await inWarmTurns(builds, rounds, ({ library, schema }) =>
+    onNewHost(freshSetup(library), (host) => host.call("coldStart", database.url, schema)),
+  );
 }
 
 try {
-  console.log(machineReport(describeMachine(arena.directory)));
-  const bare = await onNewHost(freshSetup(builtLibrary), steady);
-  const [share, rss] = [must(bare["CPU of the main thread, %"]), must(bare["RSS, MiB"])];
-  console.log(`Without a database: ${rounded(share)} % of the main thread, ${rounded(rss)} MiB`);
-  const rows = [["", "This build", ...(libraries.length > 1 ? ["The other build", "Ratio"] : [])]];
-  for (const name of names) {
-    console.error(`measuring ${name}`);
-    rows.push(...rowsOf(parts[name].title, await parts[name].measure()));
+  const table = [
+    ["Figure", "Truba", ...(libraries.length > 1 ? ["The other build", "Ratio"] : [])],
+  ];
+  for (const [title, measure] of names.flatMap((name) => Object.entries(parts[name]))) {
+    progress(title);
+    table.push(...figureRows(title, await measure()));
   }
-  console.log(`\n${markdownTable(rows)}`);
+  report({ rounds, tables: [table] });
 } finally {
   await arena.close();
 }

@@ -2,94 +2,141 @@
  * The memory that each kind of item needs while its value of 1,000 bytes is on disk: the growth of
  * the data that a node counts towards its limit. docs/operations/memory.md has the results.
  *
- *     node --import tsx bench/item-memory.ts [--count 100000] [--only PATTERN]
+ *     node --import tsx bench/item-memory.ts [--count 100000] [--only PATTERN] [--quick]
  */
 import { randomBytes, randomInt, randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
-import { type Task, type Truba, connect, queue, session } from "../src/index.ts";
+import { limits } from "../src/base/limits.ts";
+import { type PushOptions, type Task, type Truba, connect, queue, session } from "../src/index.ts";
 import type { NodeStatus } from "../src/protocol/node-status.ts";
 import { ServerProcess, anyPort } from "../test/support/processes/program.ts";
+import { positive } from "./harness/flags.ts";
 import { times } from "./harness/large-values.ts";
+import { progress, report } from "./harness/report.ts";
+import { grouped } from "./harness/table.ts";
 
-const { values } = parseArgs({
-  options: { count: { type: "string", default: "100000" }, only: { type: "string", default: "" } },
+interface Failures {
+  readonly times: number;
+  readonly dead: boolean;
+  /** The id in an error's message, if not the task's. */
+  readonly idOf?: () => string;
+}
+
+const { values: flags } = parseArgs({
+  options: {
+    count: { type: "string" },
+    only: { type: "string", default: "" },
+    quick: { type: "boolean", default: false },
+  },
 });
-const count = Number(values.count);
+const count = positive("count", flags.count ?? (flags.quick ? "5000" : "100000"));
+/** For failures and runs, which take longer to make. */
+const slowCount = Math.ceil(count / 5);
 const queuesCount = Math.ceil(count / 4_000);
 const value = "v".repeat(1_000);
 const hex = (bytes: number): string => randomBytes(bytes).toString("hex");
 const traced = () => ({ traceparent: `00-${hex(16)}-${hex(8)}-01` });
 const outageError = (id: number | string) =>
   new Error(`POST /v1/orders/${id}/mail failed with status 503`);
-const idsInMessages = { "its id": (task: number) => task, "fresh UUIDs": () => randomUUID() };
 
-const items: Readonly<Record<string, (db: Truba, index: number) => Promise<unknown>>> = {
-  "task of a long queue": (db) => db.queue("q").push(value),
-  "task of a short queue": (db, index) => db.queue(`q${index % queuesCount}`).push(value),
-  "traced task": (db) => db.queue("q").push(value, traced()),
-  "task that expires": (db) => db.queue("q").push(value, { expiry: "1h" }),
-  "traced task that expires": (db) => db.queue("q").push(value, { ...traced(), expiry: "1h" }),
-  "task with a priority of its own": (db, index) =>
-    db.queue("ranked").push(value, { priority: 1_800_000_000_000 + index }),
-  "delayed task": (db) => db.queue("q").push(value, { delay: "1h" }),
-  "task with a dedup id": (db, index) => db.queue("q").push(value, { dedup: `id${index}` }),
-  "task with a group": (db, index) => db.queue("q").push(value, { group: `id${index}` }),
-  "task with a key": (db, index) => db.queue("q").push(value, { key: `id${index}` }),
-  record: (db, index) => db.records().set(`id${index}`, value),
-  "record that expires": (db, index) => db.records().set(`id${index}`, value, { expiry: "1h" }),
-  session: (db) => db.sessions("kind").new(value),
-};
+const table = [["Item", "Bytes"]];
+await each("a record with a short key", (db, at) => db.records().set(`id${at}`, value));
+await each("a record that expires", (db, at) =>
+  db.records().set(`id${at}`, value, { expiry: "1h" }),
+);
+await tasks("a plain task in a long queue", () => ({}));
+await tasks("the same, with a name and overrides", () => ({ name: "mail", maxDeliveries: 3 }));
+await tasks("the same, with an expiry", () => ({ expiry: "1h" }));
+await tasks("the same, with a trace context", traced);
+await each("any other waiting task", (db, at) => db.queue(`q${at % queuesCount}`).push(value));
+await tasks("a task with a key", (at) => ({ key: `id${at}` }));
+await tasks("a task with a dedup id", (at) => ({ dedup: `id${at}` }));
+await tasks("a delayed task", () => ({ delay: "1h" }));
+await tasks("a task with a priority of its own", (at) => ({ priority: 1.8e12 + at }), "ranked");
+await tasks("a task in a group of its own", (at) => ({ group: `id${at}` }));
+await failed("a task that failed once", { times: 1, dead: false });
+await failed("a dead task after one failure", { times: 1, dead: true });
+await failed("a dead task after ten failures", { times: 10, dead: true });
+await failed("the same, if each error message has a new UUID", {
+  times: 10,
+  dead: true,
+  idOf: () => randomUUID(),
+});
+await each("a session", (db) => db.sessions("kind").new(value));
+await measure("a session after a failure", failSessions, slowCount);
+await measure("a sleeping run, with its input of 128 bytes", sleepingRuns, slowCount);
+await measure("a finished run of five steps with large results", finishedRuns, slowCount);
+report({ rounds: 1, tables: [table] });
 
-for (const [name, add] of Object.entries(items))
-  await measure(name, (db) => times(count, (index) => add(db, index)));
-for (const [ids, idOf] of Object.entries(idsInMessages))
-  for (const [name, failures] of Object.entries({
-    "task that failed once": { queue: "q", times: 1, dead: false },
-    "dead task after one failure": { queue: "q", times: 1, dead: true },
-    "dead letter after one failure": { queue: "lettered", times: 1, dead: true },
-    "dead task after ten failures": { queue: "q", times: 10, dead: true },
-  }))
-    await measure(`${name}, with ${ids}`, (db) => failTasks(db, failures, idOf));
-await measure("failed session", failSessions);
+function each(name: string, add: (db: Truba, index: number) => Promise<unknown>): Promise<void> {
+  return measure(name, (db) => times(count, (index) => add(db, index)));
+}
 
-async function failTasks(
-  db: Truba,
-  failures: { queue: string; times: number; dead: boolean },
-  idOf: (task: number) => number | string,
-): Promise<void> {
-  const tasks = db.queue(failures.queue);
-  await times(count, () => tasks.push(value));
+function tasks(name: string, optionsOf: (index: number) => PushOptions, into = "q"): Promise<void> {
+  return each(name, (db, index) => db.queue(into).push(value, optionsOf(index)));
+}
+
+function failed(name: string, failures: Failures): Promise<void> {
+  return measure(name, (db) => failTasks(db, failures), slowCount);
+}
+
+async function failTasks(db: Truba, failures: Failures): Promise<void> {
+  const failing = db.queue("q");
+  await times(slowCount, () => failing.push(value));
   const fail = (task: Task<unknown>) => {
     const end = failures.dead ? { dead: true } : { delay: 3_600_000 + randomInt(3_600_000) };
     return task.nack({
-      reason: outageError(idOf(task.task)),
+      reason: outageError(failures.idOf?.() ?? task.task),
       ...(task.deliveries === failures.times && end),
     });
   };
-  for (let some = await tasks.popMany(500); some.length > 0; some = await tasks.popMany(500))
+  for (let some = await failing.popMany(500); some.length > 0; some = await failing.popMany(500))
     await Promise.all(some.map(fail));
 }
 
 async function failSessions(db: Truba): Promise<void> {
   const sessions = db.sessions("kind");
   let failedCount = 0;
-  await times(count, () => sessions.start(value));
+  await times(slowCount, () => sessions.start(value));
   await using _ = sessions.handle({ concurrency: 64, onError() {} }, ({ id }) => {
     failedCount++;
     throw outageError(id);
   });
-  const isDone = (): boolean => failedCount >= count;
+  const isDone = (): boolean => failedCount >= slowCount;
   while (!isDone()) await sleep(100);
 }
 
-async function measure(name: string, fill: (db: Truba) => Promise<void>): Promise<void> {
-  if (!new RegExp(values.only).test(name)) return;
+async function sleepingRuns(db: Truba): Promise<void> {
+  const runs = db.workflows("reminder");
+  await using _ = runs.work({ concurrency: 64 }, (ctx) => ctx.sleep("30d"));
+  await times(slowCount, (index) => runs.start("x".repeat(126), { id: `id${index}` }));
+  while ((await runs.list({ state: "running", count: 1 })).length > 0) await sleep(100);
+}
+
+async function finishedRuns(db: Truba): Promise<void> {
+  const runs = db.workflows("order");
+  await using _ = runs.work({ concurrency: 64 }, async (ctx) => {
+    for (const name of ["a", "b", "c", "d", "e"]) await ctx.step(name, () => value);
+  });
+  await times(slowCount, async (index) => {
+    await runs.result((await runs.start(index, { id: `id${index}` })).id);
+  });
+  // The last histories move to disk within this time.
+  await sleep(limits.offloadEveryMs + 2_000);
+}
+
+async function measure(
+  name: string,
+  fill: (db: Truba) => Promise<void>,
+  itemsCount = count,
+): Promise<void> {
+  if (!new RegExp(flags.only).test(name)) return;
+  progress(name);
   await using node = await ServerProcess.start({ http: anyPort });
   await using db = await connect(node.address, { timeout: "1m" });
   await db.queue(queue("q", { maxDeliveries: 10 })).create();
   await db.queue(queue("ranked", { priorities: "any" })).create();
-  await db.queue(queue("lettered", { deadLetter: true })).create();
   await times(queuesCount, (index) => db.queue(`q${index}`).create());
   await db.sessions(session("kind", { repeats: 1 })).create();
   const dataBytes = async (): Promise<number> => {
@@ -100,5 +147,5 @@ async function measure(name: string, fill: (db: Truba) => Promise<void>): Promis
   };
   const before = await dataBytes();
   await fill(db);
-  console.log(`${name}: ${Math.round(((await dataBytes()) - before) / count)} bytes`);
+  table.push([name, grouped(((await dataBytes()) - before) / itemsCount)]);
 }

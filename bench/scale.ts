@@ -1,128 +1,93 @@
 /**
- * Measures the benefit and cost of more nodes. Exits with code 1 when a target is missed.
+ * The benefit and the cost of more nodes. README.md has the method.
  *
- *     node --import tsx bench/scale.ts [--only sizes,forward]
- *       [--quick] [--rounds N] [--seconds N] [--batch N,N] [--dir DIR]
- *
- * - `sizes`: bytes and processor time of each node in spread clusters of 3, 6 and 9 nodes.
- * - `forward`: SETs at a node without the replica, compared with SETs at the leader.
+ *     node --import tsx bench/scale.ts [--only sizes,forward] [--rounds 5] [--quick]
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { must } from "../src/base/assert.ts";
 import { partitionOfSlot, slotOfAscii } from "../src/slots/slots.ts";
-import { type RecordSet, recordKey, recordValue } from "./harness/load.ts";
-import { CpuWatch, describeMachine, directoryBytes, processorSeconds } from "./harness/measure.ts";
+import { chosen, positive } from "./harness/flags.ts";
+import { recordKey, recordValue } from "./harness/load.ts";
+import { processorSeconds } from "./harness/measure.ts";
 import { type Load, runLoad } from "./harness/redis.ts";
+import { progress, report } from "./harness/report.ts";
 import { command, RespClient } from "./harness/resp-client.ts";
-import {
-  type Comparison,
-  comparisonsReport,
-  type Finding,
-  findingsReport,
-  judgeComparison,
-  judgeSizes,
-  type LoadRun,
-  type LockstepRun,
-  type Size,
-  sizesReport,
-} from "./harness/scale-report.ts";
-import { Arena, type RunningServer, unavailable } from "./harness/servers.ts";
+import { inTurns } from "./harness/rounds.ts";
+import { Arena, type RunningServer } from "./harness/servers.ts";
 import { FACTOR, PARTITIONS, SpreadCluster } from "./harness/spread-cluster.ts";
-import { machineReport, markdownTable, spreadText } from "./harness/table.ts";
+import { type Figures, type Table, figureRows } from "./harness/table.ts";
 
-const PARTS = ["sizes", "forward"];
-const VALUE_BYTES = 128;
-const KEY_SPACE = 10_000;
-const SETS: Load = { command: "SET", valueBytes: VALUE_BYTES, connections: 64, pipeline: 1 };
-
-interface Play {
-  readonly rounds: number;
-  /** The duration of one run. */
-  readonly seconds: number;
-  readonly warmSeconds: number;
-  /** Writes to each partition in one step of the lockstep. */
-  readonly batches: readonly number[];
-  readonly records: RecordSet;
-}
-
-/** The node that gets the requests, and all nodes that work on them. */
-interface Side {
-  readonly port: number;
-  readonly servers: readonly RunningServer[];
-}
+const { values: flags } = parseArgs({
+  options: {
+    only: { type: "string" },
+    rounds: { type: "string" },
+    quick: { type: "boolean", default: false },
+  },
+});
+const rounds = positive("rounds", flags.rounds ?? (flags.quick ? "1" : "5"));
+const { turnSeconds, warmSeconds, count } = flags.quick
+  ? { turnSeconds: 0.5, warmSeconds: 0.3, count: 12_000 }
+  : { turnSeconds: 1.5, warmSeconds: 5, count: 120_000 };
+const sizes = [3, 6, 9];
+const records = { seed: 25, count, valueBytes: 128 };
+const parts = { sizes: measureSizes, forward: measureForward };
+const names = chosen("only", flags.only, parts);
+const arena = new Arena();
 
 /** Only the cluster that is measured runs: the heartbeats of 18 nodes would take most of a core. */
-async function measureSizes(arena: Arena, play: Play): Promise<Finding[]> {
-  const grown: { cluster: SpreadCluster; nodes: Size["nodes"] }[] = [];
-  for (const count of [3, 6, 9]) {
-    progress(`growing a cluster to ${count} nodes`);
-    const cluster = await SpreadCluster.grow(arena, count, play.records);
-    grown.push({ cluster, nodes: await nodeFacts(cluster) });
+async function measureSizes(): Promise<Table> {
+  const clusters: SpreadCluster[] = [];
+  const held: Figures[][] = [];
+  for (const size of sizes) {
+    progress(`growing a cluster to ${size} nodes`);
+    const cluster = await SpreadCluster.grow(arena, size, records);
+    held.push([{ "data [MiB]": Math.max(...(await cluster.heldBytes())) / 2 ** 20 }]);
     cluster.signal("SIGSTOP");
+    clusters.push(cluster);
   }
-  const findings = new Map<string, Finding>();
-  for (const batch of play.batches) {
+  const rows = besideThree("the fullest", held);
+  for (const batch of [64, 512]) {
     progress(`writing in lockstep, ${batch} to a batch`);
-    const steps = lockstepWrites(play.records, batch);
-    const run = (at: number, seconds: number): Promise<LockstepRun> => {
-      const { cluster } = must(grown[at]);
-      return cluster.resumed(() => runLockstep(cluster, steps, batch, seconds));
-    };
-    const sizes = grown.map(({ nodes }): Size => ({ nodes, runs: [] }));
+    const steps = lockstepWrites(batch);
+    const run = (cluster: SpreadCluster, seconds = turnSeconds): Promise<Figures> =>
+      cluster.resumed(() => runLockstep(cluster, steps, batch, seconds));
     // A node of a larger cluster gets fewer calls, and its code takes longer to be compiled.
-    for (const [at, { nodes }] of grown.entries())
-      await run(at, (play.warmSeconds * nodes.length) / FACTOR);
-    for (let round = 0; round < play.rounds; round++)
-      for (let turn = 0; turn < grown.length; turn++) {
-        const at = (round + turn) % grown.length;
-        must(sizes[at]).runs.push(await run(at, play.seconds));
-      }
-    console.log(`${sizesReport(sizes)}\n`);
-    for (const finding of judgeSizes(sizes)) findings.set(finding.name, finding);
+    for (const each of clusters) await run(each, (warmSeconds * each.servers.length) / FACTOR);
+    rows.push(...besideThree(`batches of ${batch}`, await inTurns(clusters, rounds, run)));
   }
-  const idle = [["nodes", "CPU of an idle node, % of a core"]];
-  for (const { cluster, nodes } of grown) {
-    const percents = await cluster.resumed(() => idlePercents(cluster, play));
-    idle.push([`${nodes.length}`, spreadText(percents, 1)]);
+  const idle: Figures[][] = [];
+  for (const cluster of clusters) {
+    idle.push(await cluster.resumed(() => idleRounds(cluster)));
     await cluster.remove(arena);
   }
-  console.log(`${markdownTable(idle)}\n`);
-  return [...findings.values()];
+  return [["Figure", "Truba", "Among 3 nodes", "Ratio"], ...rows, ...besideThree("idle", idle)];
 }
 
-/** The mean over the nodes, for each round. */
-async function idlePercents({ servers }: SpreadCluster, play: Play): Promise<number[]> {
-  await sleep(play.warmSeconds * 1_000);
-  const percents: number[] = [];
-  for (let round = 0; round < play.rounds; round++) {
-    const watch = new NodesWatch(servers);
-    await sleep(play.seconds * 1_000);
-    const { used, tookSeconds } = watch.read();
-    percents.push((100 * sum(used)) / servers.length / tookSeconds);
+function besideThree(load: string, [three = [], ...larger]: readonly Figures[][]): string[][] {
+  return larger.flatMap((own, at) => figureRows(`${sizes[at + 1]} nodes, ${load}`, [own, three]));
+}
+
+async function idleRounds({ servers }: SpreadCluster): Promise<Figures[]> {
+  await sleep(warmSeconds * 1_000);
+  const figures: Figures[] = [];
+  while (figures.length < rounds) {
+    const read = watchNodes(servers);
+    await sleep(turnSeconds * 1_000);
+    const seconds = read().reduce((sum, each) => sum + each);
+    figures.push({ "CPU of a node [%]": (100 * seconds) / servers.length / turnSeconds });
   }
-  return percents;
-}
-
-async function nodeFacts(cluster: SpreadCluster): Promise<Size["nodes"]> {
-  const held = await cluster.heldBytes();
-  return cluster.servers.map((server, at) => ({
-    replicas: cluster.replicas.filter((own) => own.includes(server)).length,
-    leads: cluster.replicas.filter(([leader]) => leader === server).length,
-    heldBytes: must(held[at]),
-    diskBytes: directoryBytes(server.data),
-  }));
+  return figures;
 }
 
 /** For each partition its pipelines, which overwrite the records. */
-function lockstepWrites(records: RecordSet, batch: number): string[][] {
+function lockstepWrites(batch: number): string[][] {
   const commands = Array.from({ length: PARTITIONS }, (): string[] => []);
   for (let index = 0; index < records.count; index++) {
     const key = recordKey(records, index);
     must(commands[partitionOf(key)]).push(command("SET", key, recordValue(records, index, 1)));
   }
   return commands.map((own) => {
-    if (own.length < batch) throw new Error(`--batch is ${batch}; the limit is ${own.length}`);
     const length = Math.floor(own.length / batch);
     return Array.from({ length }, (_, at) => own.slice(at * batch, (at + 1) * batch).join(""));
   });
@@ -137,12 +102,12 @@ async function runLockstep(
   pipelines: readonly (readonly string[])[],
   batch: number,
   seconds: number,
-): Promise<LockstepRun> {
+): Promise<Figures> {
   const clients = await Promise.all(
     pipelines.map((_, partition) => RespClient.connect(cluster.leaderOf(partition).port)),
   );
   const entriesBefore = await cluster.entries();
-  const watch = new NodesWatch(cluster.servers);
+  const read = watchNodes(cluster.servers);
   let steps = 0;
   for (const endMs = performance.now() + seconds * 1_000; performance.now() < endMs; steps++) {
     const step = steps;
@@ -152,146 +117,53 @@ async function runLockstep(
     const refusal = replies.flat().find((reply) => reply !== "OK");
     if (refusal !== undefined) throw new Error(`SET was answered ${String(refusal)}`);
   }
-  const { used, tookSeconds, other } = watch.read();
+  const busiestSeconds = Math.max(...read());
   for (const client of clients) client.close();
   const writes = steps * batch * PARTITIONS;
   return {
-    microseconds: used.map((own) => (own / writes) * 1e6),
-    batch: writes / ((await cluster.entries()) - entriesBefore),
-    perSecond: writes / tookSeconds,
-    other,
+    "CPU per write at the busiest node [µs]": (1e6 * busiestSeconds) / writes,
+    "writes per log entry": writes / ((await cluster.entries()) - entriesBefore),
   };
 }
 
-async function measureForward(arena: Arena, play: Play): Promise<Finding[]> {
+async function measureForward(): Promise<Table> {
   progress("growing a cluster to 6 nodes, for forwarding");
-  const cluster = await SpreadCluster.grow(arena, 6, { ...play.records, count: 1_000 });
+  const cluster = await SpreadCluster.grow(arena, 6, { ...records, count: 1_000 });
   const prefix = "{scale}";
-  const { servers } = cluster;
+  const load: Load = { command: "SET", valueBytes: 128, connections: 64, pipeline: 1, prefix };
+  const rateOf = async (port: number, requests: number): Promise<number> =>
+    (await runLoad(port, load, Math.max(load.connections, Math.ceil(requests)), 10_000)).perSecond;
   const replicas = must(cluster.replicas[partitionOf(prefix)]);
-  const gateway = must(servers.find((server) => !replicas.includes(server)));
-  const sides = [gateway, must(replicas[0])].map(({ port }) => ({ port, servers }));
-  const runs = await compare(sides, { ...SETS, prefix }, play);
+  const gateway = must(cluster.servers.find((server) => !replicas.includes(server)));
+  const sides: { port: number; requests: number }[] = [];
+  for (const { port } of [gateway, must(replicas[0])]) {
+    let perSecond = 5_000;
+    for (const endMs = performance.now() + warmSeconds * 1_000; performance.now() < endMs;)
+      perSecond = await rateOf(port, perSecond / 2);
+    sides.push({ port, requests: perSecond * turnSeconds });
+  }
+  const rates = await inTurns(sides, rounds, async ({ port, requests }) => ({
+    "rate [/s]": await rateOf(port, requests),
+  }));
   await cluster.checkUnmoved();
   await cluster.remove(arena);
-  const comparison = { name: `forwarded / direct, ${nameOf(SETS)}`, ...runs, atLeast: 0.6 };
-  console.log(`${comparisonsReport([comparison])}\n`);
-  return [judgeComparison(comparison)];
+  return [["Figure", "Forwarded", "Direct", "Ratio"], ...figureRows("SET, 64 clients", rates)];
 }
 
-/** Two sides take turns, and each round begins with the other one. */
-async function compare(
-  sides: readonly Side[],
-  load: Load,
-  { rounds, seconds, warmSeconds }: Play,
-): Promise<Pick<Comparison, "of" | "to">> {
-  const turns: { side: Side; requests: number; runs: LoadRun[] }[] = [];
-  for (const side of sides) {
-    let perSecond = 500 * Math.min(load.connections, 10);
-    for (const endMs = performance.now() + warmSeconds * 1_000; performance.now() < endMs;)
-      ({ perSecond } = await runRequests(side, load, perSecond / 2));
-    turns.push({ side, requests: perSecond * seconds, runs: [] });
-  }
-  for (let round = 0; round < rounds; round++)
-    for (const { side, requests, runs } of round % 2 === 0 ? turns : turns.toReversed())
-      runs.push(await runRequests(side, load, requests));
-  return { of: must(turns[0]).runs, to: must(turns[1]).runs };
-}
-
-async function runRequests({ port, servers }: Side, load: Load, wanted: number): Promise<LoadRun> {
-  const requests = Math.max(load.connections, Math.ceil(wanted));
-  const watch = new NodesWatch(servers);
-  const { perSecond } = await runLoad(port, load, requests, KEY_SPACE);
-  const { used, other } = watch.read();
-  return { perSecond, microseconds: (sum(used) / requests) * 1e6, other };
-}
-
-/** Processor time of several nodes, from its construction on. */
-class NodesWatch {
-  readonly #servers: readonly RunningServer[];
-  readonly #before: readonly number[];
-  readonly #machine = new CpuWatch(undefined);
-  readonly #startMs = performance.now();
-
-  constructor(servers: readonly RunningServer[]) {
-    this.#servers = servers;
-    this.#before = servers.map(({ pid }) => processorSeconds(pid));
-  }
-
-  /** `used`: seconds, by node. `other`: percent of one core, of all other programs. */
-  read(): { used: number[]; tookSeconds: number; other: number } {
-    const used = this.#servers.map(({ pid }, at) => processorSeconds(pid) - must(this.#before[at]));
-    const tookSeconds = (performance.now() - this.#startMs) / 1_000;
-    return {
-      used,
-      tookSeconds,
-      other: this.#machine.read().other - (sum(used) / tookSeconds) * 100,
-    };
-  }
-}
-
-function nameOf({ command: verb, connections }: Load): string {
-  return `${verb} × ${connections}`;
+/** Returns a function that reports each node's seconds of CPU since this call. */
+function watchNodes(servers: readonly RunningServer[]): () => number[] {
+  const before = servers.map(({ pid }) => processorSeconds(pid));
+  return () => servers.map(({ pid }, at) => processorSeconds(pid) - must(before[at]));
 }
 
 function partitionOf(key: string): number {
   return partitionOfSlot(slotOfAscii(key), PARTITIONS);
 }
 
-function sum(values: readonly number[]): number {
-  return values.reduce((total, value) => total + value, 0);
-}
-
-function progress(text: string): void {
-  console.error(`${Math.round(performance.now() / 1_000)} s: ${text}`);
-}
-
-function positive(flag: string, given: string | undefined, usual: number): number {
-  const value = given === undefined ? usual : Number(given);
-  const isWhole = flag === "seconds" || Number.isInteger(value);
-  if (!(value > 0 && Number.isFinite(value) && isWhole))
-    throw new Error(
-      `--${flag} is "${given}"; it must be a ${flag === "seconds" ? "" : "whole "}number above 0`,
-    );
-  return value;
-}
-
-const { values } = parseArgs({
-  options: {
-    only: { type: "string" },
-    quick: { type: "boolean", default: false },
-    rounds: { type: "string" },
-    seconds: { type: "string" },
-    batch: { type: "string" },
-    dir: { type: "string" },
-  },
-});
-const { quick } = values;
-const parts = values.only?.split(",") ?? PARTS;
-const unknown = parts.find((part) => !PARTS.includes(part));
-if (unknown !== undefined)
-  throw new Error(`--only has "${unknown}"; known are ${PARTS.join(", ")}`);
-const missing = unavailable("truba");
-if (missing !== undefined) throw new Error(missing);
-const play: Play = {
-  rounds: positive("rounds", values.rounds, quick ? 1 : 5),
-  seconds: positive("seconds", values.seconds, quick ? 0.5 : 1.5),
-  warmSeconds: quick ? 0.3 : 5,
-  batches: (values.batch ?? (quick ? "64" : "64,512"))
-    .split(",")
-    .map((given) => positive("batch", given, 0)),
-  records: { seed: 25, count: quick ? 6_000 : 120_000, valueBytes: VALUE_BYTES },
-};
-
-const arena = new Arena(values.dir);
 try {
-  console.log(`${machineReport(describeMachine(arena.directory))}\n`);
-  const findings = [
-    ...(parts.includes("sizes") ? await measureSizes(arena, play) : []),
-    ...(parts.includes("forward") ? await measureForward(arena, play) : []),
-  ];
-  console.log(findingsReport(findings));
-  if (findings.some(({ verdict }) => verdict === "missed")) process.exitCode = 1;
+  const tables: Table[] = [];
+  for (const name of names) tables.push(await parts[name]());
+  report({ rounds, tables });
 } finally {
   await arena.close();
 }

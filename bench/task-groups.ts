@@ -1,74 +1,58 @@
 /**
- * The cost of a task in one of many groups, beside a task without a group, in one run. An embedded
- * database on disk takes all pushes (64 in flight), then a worker does all tasks.
+ * The cost of a task in one of many groups, beside a task without a group. README.md has the method.
  *
- *     node --import tsx bench/task-groups.ts [--groups 100000] [--each 3] [--rounds 5]
+ *     node --import tsx bench/task-groups.ts [--groups 100000] [--rounds 5] [--quick]
  */
+import assert from "node:assert/strict";
 import { parseArgs } from "node:util";
-import { open } from "../src/index.ts";
+import { loadLibrary } from "../test/support/build.ts";
 import { TemporaryDirectory } from "../test/support/resources.ts";
-import { spread } from "./harness/measure.ts";
+import { inFlight } from "./harness/callers.ts";
+import { positive } from "./harness/flags.ts";
+import { report } from "./harness/report.ts";
+import { inTurns } from "./harness/rounds.ts";
+import { type Figures, figureRows } from "./harness/table.ts";
 
-const { values } = parseArgs({
+const { values: flags } = parseArgs({
   options: {
-    groups: { type: "string", default: "100000" },
-    each: { type: "string", default: "3" },
-    rounds: { type: "string", default: "5" },
+    groups: { type: "string" },
+    rounds: { type: "string" },
+    quick: { type: "boolean", default: false },
   },
 });
-const groups = Number(values.groups);
-const tasks = groups * Number(values.each);
-const inFlight = 64;
+const groupsCount = positive("groups", flags.groups ?? (flags.quick ? "5000" : "100000"));
+const rounds = positive("rounds", flags.rounds ?? (flags.quick ? "1" : "5"));
+const tasksCount = 3 * groupsCount;
+const concurrency = 64;
 const payload = Buffer.alloc(100, 0x61);
+const { open } = await loadLibrary();
 
-/** Microseconds for one task: its push, its delivery and its acknowledgement. */
-interface Cost {
-  readonly time: number;
-  readonly processor: number;
-}
-
-async function measure(folder: string, grouped: boolean): Promise<Cost> {
-  await using db = await open(folder);
+/** The cost of one task: its push, its delivery and its acknowledgement. */
+async function measure(isGrouped: boolean): Promise<Figures> {
+  using folder = new TemporaryDirectory();
+  await using db = await open(folder.path);
   const jobs = db.queue("bench");
   await jobs.create();
   const startMs = performance.now();
   const startUsage = process.cpuUsage();
-  let pushed = 0;
-  const push = async (): Promise<void> => {
-    while (pushed++ < tasks)
-      await jobs.push(payload, grouped ? { group: `customer-${pushed % groups}` } : {});
-  };
-  await Promise.all(Array.from({ length: inFlight }, push));
+  await inFlight(tasksCount, concurrency, (index) =>
+    jobs.push(payload, isGrouped ? { group: `customer-${index % groupsCount}` } : {}),
+  );
   const stop = new AbortController();
-  let done = 0;
-  const worker = jobs.work({ concurrency: inFlight, signal: stop.signal }, () => {
-    if (++done === tasks) stop.abort();
+  let doneCount = 0;
+  const worker = jobs.work({ concurrency, signal: stop.signal }, () => {
+    if (++doneCount === tasksCount) stop.abort();
   });
   await worker.finished();
   const { user, system } = process.cpuUsage(startUsage);
-  const time = (1_000 * (performance.now() - startMs)) / tasks;
+  const elapsedMs = performance.now() - startMs;
   const { waiting, leased } = await jobs.count();
-  if (waiting + leased > 0) throw new Error(`${waiting + leased} tasks are left`);
-  return { time, processor: (user + system) / tasks };
+  assert.equal(waiting + leased, 0, "tasks are left");
+  return {
+    "time [µs]": (1_000 * elapsedMs) / tasksCount,
+    "CPU [µs]": (user + system) / tasksCount,
+  };
 }
 
-function median(costs: readonly Cost[], of: keyof Cost): number {
-  return spread(costs.map((cost) => cost[of])).median;
-}
-
-const plain: Cost[] = [];
-const inGroups: Cost[] = [];
-for (let round = 0; round < Number(values.rounds); round++) {
-  for (const grouped of round % 2 === 0 ? [true, false] : [false, true]) {
-    using folder = new TemporaryDirectory();
-    (grouped ? inGroups : plain).push(await measure(folder.path, grouped));
-  }
-}
-console.log(`| µs for a task, median | no group | one of ${groups} groups | ratio |`);
-console.log("| --- | --- | --- | --- |");
-for (const of of ["time", "processor"] as const) {
-  const [without, within] = [median(plain, of), median(inGroups, of)];
-  console.log(
-    `| ${of} | ${without.toFixed(1)} | ${within.toFixed(1)} | ${(within / without).toFixed(2)} |`,
-  );
-}
+const rows = figureRows("a task", await inTurns([true, false], rounds, measure));
+report({ rounds, tables: [[["Figure", "In a group", "Without a group", "Ratio"], ...rows]] });

@@ -1,111 +1,58 @@
 /**
  * Three nodes of Truba beside three of etcd. Clients ask the leader, one request at a time each.
  *
- *     node --import tsx bench/three-nodes.ts [--quick] [--rounds N] [--seconds N] [--dir DIR]
- *       [--servers truba,etcd] [--truba="--partitions 1"]… [--against CHECKOUT]
+ *     node --import tsx bench/three-nodes.ts [--rounds 7] [--seconds 4] [--quick]
+ *         [--against CHECKOUT] [--truba="--partitions 1"]…
  *
- * Each `--truba` adds a cluster whose nodes get these flags, so settings are compared in one run.
- * `--against` adds a cluster of another build.
+ * `--against` measures a cluster of another build in the place of etcd. Each `--truba` adds a
+ * cluster whose nodes get these flags, so settings are compared in one run.
  */
 import { parseArgs } from "node:util";
-import { must } from "../src/base/assert.ts";
-import { tableText } from "../src/cli/output.ts";
-import { describeMachine, spread } from "./harness/measure.ts";
-import { measureStore, type Run, type StoreLoad, warmUp } from "./harness/replicated-load.ts";
-import { startEtcd, startTruba, type Store } from "./harness/replicated-stores.ts";
-import { Arena, chooseServers, earlierBuild } from "./harness/servers.ts";
-import { QUIET_PERCENT } from "./harness/table.ts";
+import { positive } from "./harness/flags.ts";
+import { type StoreLoad, measureStore, warmUp } from "./harness/replicated-load.ts";
+import { startEtcd, startTruba } from "./harness/replicated-stores.ts";
+import { progress, report } from "./harness/report.ts";
+import { inTurns } from "./harness/rounds.ts";
+import { Arena, otherBuild } from "./harness/servers.ts";
+import { figureRows } from "./harness/table.ts";
 
-interface Cell extends StoreLoad {
-  /** The least ratio of Truba to each other store. */
-  readonly targets: Readonly<Partial<Record<string, number>>>;
-}
+const loads: Readonly<Record<string, StoreLoad>> = {
+  "SET, 64 clients": { verb: "set", clients: 64 },
+  "SET, one client": { verb: "set", clients: 1 },
+  "GET, 64 clients": { verb: "get", clients: 64 },
+};
 
-const cells: readonly Cell[] = [
-  { verb: "set", clients: 64, targets: { etcd: 3 } },
-  { verb: "set", clients: 1, targets: { etcd: 1.5 } },
-  { verb: "get", clients: 64, targets: { etcd: 1.5 } },
-];
-
-function report(cell: Cell, runs: ReadonlyMap<string, readonly Run[]>): string {
-  const ours = runs.get("truba") ?? [];
-  const rows = [...runs].map(([name, own]) => {
-    const median = (field: keyof Run, digits = 0): string =>
-      spread(own.map((run) => run[field])).median.toFixed(digits);
-    const row = [
-      name,
-      median("perSecond"),
-      median("p50Ms", 2),
-      median("p99Ms", 2),
-      median("serversUs"),
-      median("otherPercent"),
-    ];
-    if (name === "truba" || ours.length === 0) return [...row, "", ""];
-    const ratio = spread(ours.map((run, round) => run.perSecond / must(own[round]).perSecond));
-    const target = cell.targets[name];
-    const isQuiet = [ours, own].every(
-      (list) => spread(list.map((run) => run.otherPercent)).median <= QUIET_PERCENT,
-    );
-    const verdict = ratio.median >= (target ?? 0) ? "met" : "missed";
-    return [
-      ...row,
-      `${ratio.median.toFixed(2)} (${ratio.min.toFixed(2)}-${ratio.max.toFixed(2)})`,
-      target === undefined ? "" : `${target}: ${isQuiet ? verdict : "disturbed"}`,
-    ];
-  });
-  const titles = [
-    `${cell.verb.toUpperCase()} × ${cell.clients}`,
-    "per second",
-    "p50 ms",
-    "p99 ms",
-    "servers' µs",
-    "other %",
-    "truba ÷ this",
-    "target",
-  ];
-  return tableText(
-    titles.map((title, at) => ({ title, align: at === 0 ? "left" : "right" })),
-    rows,
-  );
-}
-
-const { values } = parseArgs({
+const { values: flags } = parseArgs({
   options: {
-    quick: { type: "boolean", default: false },
     rounds: { type: "string" },
     seconds: { type: "string" },
-    dir: { type: "string" },
-    servers: { type: "string" },
+    quick: { type: "boolean", default: false },
     against: { type: "string" },
     truba: { type: "string", multiple: true, default: [] },
   },
 });
-const rounds = Number(values.rounds ?? (values.quick ? 3 : 7));
-const seconds = Number(values.seconds ?? (values.quick ? 1.5 : 4));
-if (!(rounds >= 1 && seconds > 0)) throw new Error("--rounds and --seconds must be above 0");
+const rounds = positive("rounds", flags.rounds ?? (flags.quick ? "1" : "7"));
+const seconds = positive("seconds", flags.seconds ?? (flags.quick ? "1" : "4"));
+const other = flags.against === undefined ? undefined : otherBuild(flags.against);
 
-const builds = values.against === undefined ? undefined : { earlier: earlierBuild(values.against) };
-const arena = new Arena(values.dir, builds);
+const arena = new Arena(other);
 try {
-  console.log(JSON.stringify(describeMachine(arena.directory)));
-  const starts = { truba: startTruba, etcd: startEtcd };
-  const stores: [string, Store][] = [];
-  for (const name of chooseServers(values.servers, ["truba", "etcd"], console.log))
-    stores.push([name, await starts[name](arena, [])]);
-  for (const flags of values.truba)
-    stores.push([`truba ${flags}`, await startTruba(arena, flags.trim().split(/\s+/))]);
-  if (builds) stores.push(["earlier", await startTruba(arena, [], "earlier")]);
-  for (const [, store] of stores) await warmUp(store, 10);
-  for (const cell of cells) {
-    const turns = [...stores];
-    const runs = new Map(turns.map(([name]): [string, Run[]] => [name, []]));
-    for (let round = 0; round < rounds; round++) {
-      for (const [name, store] of turns)
-        must(runs.get(name)).push(await measureStore(store, cell, seconds));
-      turns.push(...turns.splice(0, 1));
-    }
-    console.log(report(cell, runs));
+  const stores = new Map([["Truba", await startTruba(arena, [])]]);
+  if (other === undefined) stores.set("etcd", await startEtcd(arena));
+  else stores.set("the other build", await startTruba(arena, [], "other"));
+  for (const words of flags.truba)
+    stores.set(words, await startTruba(arena, words.trim().split(/\s+/)));
+  for (const store of stores.values()) await warmUp(store, flags.quick ? 1 : 10);
+  const others = [...stores.keys()].slice(1);
+  const table = [["Figure", "Truba", ...others.flatMap((name) => [name, `Truba ÷ ${name}`])]];
+  for (const [title, load] of Object.entries(loads)) {
+    progress(title);
+    const sides = await inTurns([...stores.values()], rounds, (store) =>
+      measureStore(store, load, seconds),
+    );
+    table.push(...figureRows(title, sides));
   }
+  report({ rounds, tables: [table] });
 } finally {
   await arena.close();
 }

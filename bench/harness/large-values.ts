@@ -1,7 +1,5 @@
 /** Shared by the benchmarks with gigabytes of values. */
 import { randomBytes } from "node:crypto";
-import { rmSync } from "node:fs";
-import { copyFile, open } from "node:fs/promises";
 import { inFlight } from "./callers.ts";
 
 const IN_FLIGHT = 64;
@@ -21,15 +19,4 @@ export async function times(
   step: (index: number) => Promise<unknown>,
 ): Promise<void> {
   await inFlight(total, IN_FLIGHT, step);
-}
-
-/** Resolves with the seconds that it takes to copy a file and sync the copy. */
-export async function copyAndSync(file: string): Promise<number> {
-  const start = performance.now();
-  await copyFile(file, `${file}.copy`);
-  const copy = await open(`${file}.copy`, "r+");
-  await copy.sync().finally(() => copy.close());
-  const seconds = (performance.now() - start) / 1_000;
-  rmSync(`${file}.copy`);
-  return seconds;
 }

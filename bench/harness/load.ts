@@ -44,43 +44,22 @@ export function recordValue(records: RecordSet, index: number, version: number):
   return value.slice(0, records.valueBytes);
 }
 
-/**
- * Sets every record once and resolves to the seconds it took, when all are acknowledged. Rejects on
- * the first answer that is not OK.
- */
-export function loadRecords(port: number, records: RecordSet): Promise<number> {
-  const key = (index: number): string => recordKey(records, index);
-  return setAll(port, {
-    count: records.count,
-    key,
-    value: (index) => recordValue(records, index, 0),
-  });
-}
-
-/** Keys and values by number, from 0 to `count` - 1. */
-export interface Fill {
-  readonly count: number;
-  readonly key: (index: number) => string;
-  readonly value: (index: number) => string;
-}
-
-/** As {@link loadRecords}, for any keys and values. */
-export async function setAll(port: number, fill: Fill): Promise<number> {
-  const start = performance.now();
+/** Sets every record once. Rejects on the first answer that is not OK. */
+export async function loadRecords(port: number, records: RecordSet): Promise<void> {
   const cursor = { next: 0 };
-  await Promise.all(Array.from({ length: CONNECTIONS }, () => setShare(port, fill, cursor)));
-  return (performance.now() - start) / 1000;
+  await Promise.all(Array.from({ length: CONNECTIONS }, () => setShare(port, records, cursor)));
 }
 
-async function setShare(port: number, fill: Fill, cursor: { next: number }): Promise<void> {
+async function setShare(port: number, records: RecordSet, cursor: { next: number }): Promise<void> {
   const client = await RespClient.connect(port);
   try {
-    while (cursor.next < fill.count) {
+    while (cursor.next < records.count) {
       const from = cursor.next;
-      const to = Math.min(fill.count, from + COMMANDS_PER_WRITE);
+      const to = Math.min(records.count, from + COMMANDS_PER_WRITE);
       cursor.next = to;
       let text = "";
-      for (let i = from; i < to; i++) text += command("SET", fill.key(i), fill.value(i));
+      for (let i = from; i < to; i++)
+        text += command("SET", recordKey(records, i), recordValue(records, i, 0));
       const replies = await client.pipeline(text, to - from);
       const wrong = replies.find((reply) => reply !== "OK");
       if (wrong !== undefined) throw new Error(`SET was answered ${String(wrong)}`);

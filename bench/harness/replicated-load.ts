@@ -2,21 +2,13 @@
 import { must } from "../../src/base/assert.ts";
 import { LatencyHistogram } from "../../src/cli/commands/latency-histogram.ts";
 import { recordKey, recordValue } from "./load.ts";
-import { CpuWatch, processorSeconds } from "./measure.ts";
+import { processorSeconds } from "./measure.ts";
 import type { Store } from "./replicated-stores.ts";
+import type { Figures } from "./table.ts";
 
 export interface StoreLoad {
   readonly verb: "set" | "get";
   readonly clients: number;
-}
-
-export interface Run {
-  readonly perSecond: number;
-  readonly p50Ms: number;
-  readonly p99Ms: number;
-  /** Processor time of all its servers for one request. */
-  readonly serversUs: number;
-  readonly otherPercent: number;
 }
 
 const records = { seed: 13, count: 10_000, valueBytes: 128 };
@@ -29,11 +21,10 @@ export async function measureStore(
   cell: StoreLoad,
   seconds: number,
   minCount = 0,
-): Promise<Run> {
+): Promise<Figures> {
   const clients = await store.connect(cell.clients);
   const used = (): number => store.servers.reduce((sum, { pid }) => sum + processorSeconds(pid), 0);
   const latencies = new LatencyHistogram();
-  const watch = new CpuWatch(undefined);
   const usedBefore = used();
   const startMs = performance.now();
   let count = 0;
@@ -51,11 +42,9 @@ export async function measureStore(
   const servers = used() - usedBefore;
   for (const client of clients) client.close();
   return {
-    perSecond: count / took,
-    p50Ms: latencies.percentileMs(0.5),
-    p99Ms: latencies.percentileMs(0.99),
-    serversUs: (servers / count) * 1e6,
-    otherPercent: watch.read().other - (servers / took) * 100,
+    "rate [/s]": count / took,
+    "p99 [ms]": latencies.percentileMs(0.99),
+    "CPU of the servers for each [µs]": (servers / count) * 1e6,
   };
 }
 

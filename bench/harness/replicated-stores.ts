@@ -21,7 +21,7 @@ export interface Store {
 export async function startTruba(
   arena: Arena,
   flags: readonly string[],
-  build: "truba" | "earlier" = "truba",
+  build: "truba" | "other" = "truba",
 ): Promise<Store> {
   const first = await arena.startWith(build, flags);
   const join = [...flags, "--join", `127.0.0.1:${first.port}`];

@@ -3,15 +3,14 @@
  * folder. All are stopped by process id, however the benchmark ends.
  */
 
-import { execFileSync, spawn } from "node:child_process";
+import { spawn } from "node:child_process";
 import type { ChildProcess } from "node:child_process";
-import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { connect } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
-import { fileURLToPath } from "node:url";
 
 import { unreachable } from "../../src/base/assert.ts";
 import {
@@ -20,83 +19,21 @@ import {
   valuesEnvironment,
 } from "../../test/support/value-options.ts";
 import { programIn, main } from "../../test/support/build.ts";
-import { repository } from "../../test/support/repository.ts";
 import { freePort } from "../../test/support/resources.ts";
-import { redisVersion } from "./measure.ts";
-import { RABBITMQ, RabbitMq } from "./rabbitmq.ts";
 import { redisArguments } from "./redis.ts";
-
-// @inputs bench/harness/bare-server.ts
 
 const START_TIMEOUT_MS = 60_000;
 const STOP_TIMEOUT_MS = 10_000;
 const SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 
-/** Servers of records, and servers of tasks; `bullmq` is a Redis for BullMQ alone. */
-export const STORES = ["bare", "redis", "truba"] as const;
-export const BROKERS = ["truba", "bullmq", "rabbitmq", "beanstalkd"] as const;
-/** `earlier` is another build of Truba that this one is compared with; see against.ts. */
-export type BrokerName = (typeof BROKERS)[number] | "earlier";
+/** `other` is the build of Truba that `--against` names. */
+export type ServerName = "truba" | "other" | "redis" | "etcd";
 
 /** The server of the checkout that `--against` names. Throws unless that has been built. */
-export function earlierBuild(checkout: string | undefined): string {
-  const program = programIn(checkout ?? ".");
-  if (checkout !== undefined && existsSync(program)) return program;
-  throw new Error(`--against is "${checkout ?? ""}"; it must name a checkout that has been built`);
-}
-export type ServerName = (typeof STORES)[number] | BrokerName | "etcd";
-/** Sessions need at least one configured kind. */
-const CONFIGURATION = "sessions:\n  bench:\n    number: 1\n";
-
-/** Why a server cannot take part here; undefined if it can. */
-export function unavailable(name: ServerName): string | undefined {
-  switch (name) {
-    case "bare":
-    case "earlier":
-      return undefined;
-    case "redis":
-    case "bullmq":
-      return redisVersion() === undefined ? "redis-server is not installed" : undefined;
-    case "rabbitmq":
-      return existsSync(RABBITMQ) ? undefined : `${RABBITMQ} is missing (Debian: rabbitmq-server)`;
-    case "beanstalkd":
-    case "etcd":
-      return onPath(name) ? undefined : `${name} is not installed`;
-    case "truba":
-      return existsSync(main) ? undefined : `${main} is missing; run \`npm run build\` first`;
-    default:
-      return unreachable(name);
-  }
-}
-
-/**
- * Reads `--servers bare,redis`. Reports and skips servers that cannot run here. Throws on an
- * unknown name, or if none is left.
- */
-export function chooseServers<Name extends ServerName>(
-  list: string | undefined,
-  known: readonly Name[],
-  say: (line: string) => void,
-): Name[] {
-  const wanted =
-    list === undefined ? known : list.split(",").map((word) => serverName(word, known));
-  const able = wanted.filter((name) => {
-    const reason = unavailable(name);
-    if (reason !== undefined) say(`${name} is left out: ${reason}`);
-    return reason === undefined;
-  });
-  if (able.length === 0) throw new Error("no server to measure");
-  return able;
-}
-
-function serverName<Name extends ServerName>(word: string, known: readonly Name[]): Name {
-  const name = known.find((one) => one === word.trim());
-  if (name === undefined) throw new Error(`no server "${word}"; known are ${known.join(", ")}`);
-  return name;
-}
-
-export function onPath(program: string): boolean {
-  return (process.env["PATH"] ?? "").split(":").some((folder) => existsSync(join(folder, program)));
+export function otherBuild(checkout: string): string {
+  const program = programIn(checkout);
+  if (existsSync(program)) return program;
+  throw new Error(`--against is "${checkout}"; it must name a checkout that has been built`);
 }
 
 /** A server that has said it is ready. */
@@ -119,15 +56,13 @@ export class Arena {
     for (const child of this.#children.values()) child.kill("SIGKILL");
     this.#removeDirectory();
   };
-  readonly #builds: { readonly truba: string; readonly earlier: string };
-  #bare: string | undefined;
-  #rabbitMq: Promise<RabbitMq> | undefined;
+  readonly #other: string;
   #folders = 0;
 
-  /** `parent` must be on the disk to be measured. `builds` are the paths of other Truba builds. */
-  constructor(parent = tmpdir(), builds: { truba?: string; earlier?: string } = {}) {
-    this.#builds = { truba: main, earlier: main, ...builds };
-    this.directory = mkdtempSync(join(parent, "truba-bench-"));
+  /** `other` is the program of another build. */
+  constructor(other = main) {
+    this.#other = other;
+    this.directory = mkdtempSync(join(tmpdir(), "truba-bench-"));
     for (const signal of SIGNALS) process.once(signal, this.#onSignal);
     // Also runs after an uncaught error, such as EPIPE from a closed terminal, so no server is left
     // running.
@@ -144,17 +79,16 @@ export class Arena {
     flags: readonly string[] = [],
   ): Promise<RunningServer> {
     const port = await freePort();
-    const environment =
-      name === "rabbitmq" ? (await this.#erlang()).environment(data, port) : { ...process.env };
+    const environment = { ...process.env };
     Reflect.deleteProperty(environment, testValuesVariable);
-    // The earlier build is the baseline, so it keeps its defaults.
-    if (name !== "earlier") Object.assign(environment, valuesEnvironment(testValueOptions()));
+    // The other build is the baseline, so it keeps its defaults.
+    if (name !== "other") Object.assign(environment, valuesEnvironment(testValueOptions()));
     const { program, args } = this.#command(name, port, data);
     args.push(...flags);
     const isModule = program.endsWith(".js");
     const file = isModule ? process.execPath : program;
     const child = await this.#spawn(file, isModule ? [program, ...args] : args, data, environment);
-    if (name === "beanstalkd" || name === "etcd") await untilConnected(child, port);
+    if (name === "etcd") await untilConnected(child, port);
     else await waitForReady(name, child);
     return { name, port, pid: pidOf(child), data, program };
   }
@@ -223,21 +157,6 @@ export class Arena {
     return child;
   }
 
-  /** Erlang needs a port mapper process. This private one ends with the benchmark. */
-  #erlang(): Promise<RabbitMq> {
-    this.#rabbitMq ??= this.#startPortMapper();
-    return this.#rabbitMq;
-  }
-
-  async #startPortMapper(): Promise<RabbitMq> {
-    const ports = { mapper: await freePort(), distribution: await freePort() };
-    const rabbitMq = new RabbitMq(this.directory, ports);
-    const { file, args } = rabbitMq.portMapper;
-    const child = await this.#spawn(file, args, this.directory, rabbitMq.shared);
-    await untilConnected(child, ports.mapper);
-    return rabbitMq;
-  }
-
   #end(child: ChildProcess, signal: NodeJS.Signals): Promise<void> {
     return new Promise((resolve) => {
       if (child.exitCode !== null || child.signalCode !== null) return resolve();
@@ -263,58 +182,22 @@ export class Arena {
   /** The commands of all servers, in one place. */
   #command(name: ServerName, port: number, data: string): { program: string; args: string[] } {
     switch (name) {
-      case "bare":
-        return { program: this.#translatedBareServer(), args: [String(port), data] };
       case "redis":
-      case "bullmq":
         return { program: "redis-server", args: redisArguments(port, data) };
       case "truba":
-      case "earlier":
-        return { program: this.#builds[name], args: this.#trubaArguments(port, data) };
+      case "other": {
+        const args = ["serve", "--data", data, "--listen", `127.0.0.1:${port}`, "--http", "off"];
+        return { program: name === "truba" ? main : this.#other, args };
+      }
       case "etcd": {
         const urls = ["listen", "advertise"].map(
           (use) => `--${use}-client-urls=http://127.0.0.1:${port}`,
         );
         return { program: "etcd", args: [`--data-dir=${join(data, "etcd")}`, ...urls] };
       }
-      case "rabbitmq":
-        return { program: RABBITMQ, args: [] };
-      case "beanstalkd":
-        // -f0: fsync after each change, before the answer.
-        return {
-          program: "beanstalkd",
-          args: ["-l", "127.0.0.1", "-p", String(port), "-b", data, "-f0"],
-        };
       default:
         return unreachable(name);
     }
-  }
-
-  #trubaArguments(port: number, data: string): string[] {
-    const configuration = join(this.directory, "truba.yaml");
-    if (!existsSync(configuration)) writeFileSync(configuration, CONFIGURATION);
-    const where = ["--config", configuration, "--data", data];
-    return ["serve", ...where, "--listen", `127.0.0.1:${port}`, "--http", "off"];
-  }
-
-  /** The bare server as plain JavaScript: a loader in its process would be measured with it. */
-  #translatedBareServer(): string {
-    if (this.#bare === undefined) {
-      const out = join(this.directory, "bare");
-      mkdirSync(out);
-      writeFileSync(join(out, "package.json"), '{"type":"module"}\n');
-      const options =
-        "--ignoreConfig --noCheck --target es2023 --module nodenext --skipLibCheck --types node".split(
-          " ",
-        );
-      const source = fileURLToPath(new URL("bare-server.ts", import.meta.url));
-      const compiler = join(repository, "node_modules/typescript/bin/tsc");
-      execFileSync(process.execPath, [compiler, ...options, "--outDir", out, source], {
-        cwd: repository,
-      });
-      this.#bare = join(out, "bare-server.js");
-    }
-    return this.#bare;
   }
 }
 
@@ -323,7 +206,7 @@ function pidOf({ pid }: ChildProcess): number {
   return pid;
 }
 
-/** Redis, Truba and the bare server print a line with the word `ready`, RabbitMQ one of its own. */
+/** Redis and Truba print a line with the word `ready`. */
 function waitForReady(name: ServerName, child: ChildProcess): Promise<void> {
   const { stdout, stderr } = child;
   if (stdout === null || stderr === null) throw new Error(`${name} has no output to read`);
@@ -334,8 +217,7 @@ function waitForReady(name: ServerName, child: ChildProcess): Promise<void> {
       reject(new Error(`${name} was not ready after ${START_TIMEOUT_MS} ms`));
     }, START_TIMEOUT_MS);
     createInterface({ input: stdout }).on("line", (line) => {
-      if (!(name === "rabbitmq" ? /startup complete/ : /\bready (?:on|to accept)\b/i).test(line))
-        return;
+      if (!/\bready (?:on|to accept)\b/i.test(line)) return;
       clearTimeout(timer);
       resolve();
     });

@@ -27,15 +27,10 @@ export class SpreadCluster {
   }
 
   /** Fills three nodes and then adds the others, which get their share by moves. */
-  static async grow(
-    arena: Arena,
-    size: number,
-    records: RecordSet,
-    flags: readonly string[] = [],
-  ): Promise<SpreadCluster> {
-    const first = await arena.startWith("truba", [...FOUNDING, ...FLAGS, ...flags]);
+  static async grow(arena: Arena, size: number, records: RecordSet): Promise<SpreadCluster> {
+    const first = await arena.startWith("truba", [...FOUNDING, ...FLAGS]);
     const servers = [first];
-    const join = [...FLAGS, ...flags, "--join", `127.0.0.1:${first.port}`];
+    const join = [...FLAGS, "--join", `127.0.0.1:${first.port}`];
     const add = (length: number): Promise<RunningServer[]> =>
       Promise.all(Array.from({ length }, () => arena.startWith("truba", join)));
     servers.push(...(await add(FACTOR - 1)));
@@ -68,14 +63,6 @@ export class SpreadCluster {
     const { version } = await placementOf(this.servers);
     if (version !== this.#version)
       throw new Error(`the placement of ${this.servers.length} nodes changed during the run`);
-  }
-
-  /** Whether every partition has all its replicas elsewhere. Arriving ones are not listed. */
-  async isWholeWithout(lost: RunningServer): Promise<boolean> {
-    const { replicas, hasLeaders } = await placementOf(
-      this.servers.filter((each) => each !== lost),
-    );
-    return hasLeaders && replicas.every(({ length }) => length === FACTOR);
   }
 
   /** Log entries of all partitions so far. Each is one batch. */

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { suite, test } from "node:test";
 import { JobLedger } from "../../bench/harness/job-ledger.ts";
-import { peersReport } from "../../bench/harness/peers/report.ts";
+import { peersTables } from "../../bench/harness/peers/report.ts";
 import { inWarmTurns } from "../../bench/harness/rounds.ts";
 import { Syncs, shimEnvironment } from "../../bench/harness/sync-shim.ts";
 import { noShim } from "../support/processes/fault-shim.ts";
@@ -36,14 +36,29 @@ suite("the benchmarks of peers and of the host", () => {
       samplesOf([100, 400, 300]),
       samplesOf([200, 100, 100]),
     ];
-    const report = peersReport(
+    const [rates, costs] = peersTables(
+      "Jobs",
       [{ name: "embedded" }, { name: "server" }, { name: "nats" }],
       [{ title: "200 B", samples }],
     );
-    assert.deepEqual(report.match(/.*÷.*/g), [
-      "| Truba server ÷ NATS JetStream (no sync) | 3 [0.5-4] |",
+    assert.deepEqual(rates?.slice(1), [
+      ["embedded, per second", "900"],
+      ["a server, per second", "300 [100-400]"],
+      ["a server ÷ NATS JetStream (no sync)", "3 [0.5-4]"],
     ]);
-    assert.match(report, /NATS.*50; unknown/);
+    assert.deepEqual(costs?.at(-1), ["NATS JetStream (no sync)", "50; unknown"]);
+  });
+
+  test("a loss is bold, and a peer that took no part in a cell has no ratio", () => {
+    const [rates] = peersTables(
+      "Jobs",
+      [{ name: "postgres" }, { name: "pg-boss" }],
+      [
+        { title: "lost", samples: [samplesOf([100, 100]), samplesOf([200, 400])] },
+        { title: "alone", samples: [samplesOf([100, 100]), []] },
+      ],
+    );
+    assert.deepEqual(rates?.at(-1), ["on PostgreSQL ÷ pg-boss", "**0.375** [0.25-0.5]", ""]);
   });
 
   test(

@@ -4,7 +4,6 @@
  * addition. Each cell verifies its result.
  */
 import { isDeepStrictEqual } from "node:util";
-import { deflateRawSync } from "node:zlib";
 import { pick } from "../../../simulator/draws.ts";
 import { must } from "../../../src/base/assert.ts";
 import { randomBelow } from "../../../src/base/random.ts";
@@ -30,72 +29,51 @@ export interface Measurement {
    * all updates at once. Heal: the other side's edits in one batch.
    */
   readonly timeMs: number;
-  /** B1: the part spent on edits, which is all that the original benchmark times. */
-  readonly editMs?: number;
   /**
-   * B3: the time to apply the updates one by one, in order and in reverse. Infinity if it exceeds
+   * B3.1: the time to apply the updates one by one, in order and in reverse. Infinity if it exceeds
    * {@link patienceMs}.
    */
   readonly singleMs?: number;
   readonly reverseMs?: number;
-  readonly encodeMs: number;
-  readonly parseMs: number;
-  /** The average size of one edit's update. */
-  readonly updateBytes: number;
+  /** The encoded state, with its history. */
   readonly documentBytes: number;
-  readonly deflatedBytes: number;
-  /** The memory used by a client that has loaded the document. */
-  readonly memoryBytes: number;
 }
 
-export type CellName = "B1.8" | "B1.10" | "B1.11" | "B3.1" | "B3.2" | "B3.3" | "B3.4" | "heal";
-
-export interface Cell {
-  readonly name: CellName;
+interface Cell {
   readonly title: string;
   run(library: Library): Measurement;
 }
 
-export const cells: readonly Cell[] = [
-  {
-    name: "B1.8",
-    title: `append ${count} numbers`,
-    run: (library) => insertAll(library, appended),
-  },
-  {
-    name: "B1.10",
-    title: `prepend ${count} numbers`,
-    run: (library) => insertAll(library, prepended),
-  },
-  {
-    name: "B1.11",
-    title: `insert ${count} numbers at random places`,
+export const cells = {
+  "B1.8": { title: "append numbers", run: (library) => insertAll(library, appended) },
+  "B1.10": { title: "prepend numbers", run: (library) => insertAll(library, prepended) },
+  "B1.11": {
+    title: "insert numbers at random places",
     run: (library) => insertAll(library, scattered),
   },
-  {
-    name: "B3.1",
-    title: `${clientCount} clients set a number in a map`,
-    run: (library) => meet(library, (client, at) => client.setMember("v", at)),
+  "B3.1": {
+    title: "set a number in a map",
+    run: (library) =>
+      meet(library, (client, at) => client.setMember("v", at), { isAlsoOneByOne: true }),
   },
-  {
-    name: "B3.2",
-    title: `${clientCount} clients set an object in a map`,
+  "B3.2": {
+    title: "set an object in a map",
     run: (library) =>
       meet(library, (client, at) => client.setMember("v", { name: String(at), address: "here" })),
   },
-  {
-    name: "B3.3",
-    title: `${clientCount} clients set a string in a map`,
+  "B3.3": {
+    title: "set a long string in a map",
     run: (library) =>
       meet(library, (client, at) => client.setMember("v", String(at).repeat(clientCount))),
   },
-  {
-    name: "B3.4",
-    title: `${clientCount} clients insert in a list`,
+  "B3.4": {
+    title: "insert in a list",
     run: (library) => meet(library, (client, at) => client.insert(0, String(at))),
   },
-  { name: "heal", title: "a partition heals, edits of fields on both sides", run: heal },
-];
+  heal: { title: "join the sides of a partition", run: heal },
+} satisfies Record<string, Cell>;
+
+export type CellName = keyof typeof cells;
 
 interface Insertion {
   readonly index: number;
@@ -134,14 +112,16 @@ function insertAll(library: Library, draw: (random: SeededRandom) => Insertion[]
   check(library, "items", second.items(), expected);
   return {
     timeMs: editMs + otherMs,
-    editMs,
-    updateBytes: averageBytes(updates, count),
-    ...stored(library, first, (client) => client.items()),
+    documentBytes: storedBytes(library, first, (client) => client.items()),
   };
 }
 
 /** Every client makes one concurrent change; then some clients receive all changes. */
-function meet(library: Library, change: (client: Client, at: number) => void): Measurement {
+function meet(
+  library: Library,
+  change: (client: Client, at: number) => void,
+  { isAlsoOneByOne = false } = {},
+): Measurement {
   const updates: Update[] = [];
   const clients = Array.from({ length: clientCount }, () =>
     library.create((update) => updates.push(update)),
@@ -150,16 +130,16 @@ function meet(library: Library, change: (client: Client, at: number) => void): M
   const [reference, ...others] = clients;
   must(reference).receiveAll(updates);
   const all = others.slice(0, batchRuns).map((client) => timed(() => client.receiveAll(updates)));
-  const singleMs = oneByOne(must(others[batchRuns]), updates);
-  const reverseMs = oneByOne(must(others[batchRuns + 1]), updates.toReversed());
+  const singly = isAlsoOneByOne && {
+    singleMs: oneByOne(must(others[batchRuns]), updates),
+    reverseMs: oneByOne(must(others[batchRuns + 1]), updates.toReversed()),
+  };
   for (const client of others.slice(0, batchRuns))
     check(library, "content", content(client), content(must(reference)));
   return {
     timeMs: spread(all).median,
-    singleMs,
-    reverseMs,
-    updateBytes: averageBytes(updates, clientCount),
-    ...stored(library, must(reference), content),
+    ...singly,
+    documentBytes: storedBytes(library, must(reference), content),
   };
 }
 
@@ -184,28 +164,14 @@ function heal(library: Library): Measurement {
   check(library, "fields", left.fields(), right.fields());
   return {
     timeMs,
-    updateBytes: averageBytes(toLeft, edits),
-    ...stored(library, left, (client) => client.fields()),
+    documentBytes: storedBytes(library, left, (client) => client.fields()),
   };
 }
 
-function stored(library: Library, client: Client, look: (client: Client) => Json) {
-  let state: Update = "";
-  const encodeMs = timed(() => (state = client.encode()));
-  const before = heldBytes();
-  let loaded: Client | undefined;
-  const parseMs = timed(() => (loaded = library.load(state)));
-  const memoryBytes = Math.max(0, heldBytes() - before);
-  check(library, "loaded", look(must(loaded)), look(client));
-  const deflatedBytes = deflateRawSync(state).length;
-  return { encodeMs, parseMs, memoryBytes, documentBytes: bytesOf(state), deflatedBytes };
-}
-
-/** The JavaScript heap plus external memory, including WebAssembly's. */
-function heldBytes(): number {
-  globalThis.gc?.();
-  const { heapUsed, external } = process.memoryUsage();
-  return heapUsed + external;
+function storedBytes(library: Library, client: Client, look: (client: Client) => Json): number {
+  const state = client.encode();
+  check(library, "loaded", look(library.load(state)), look(client));
+  return bytesOf(state);
 }
 
 function oneByOne(client: Client, updates: readonly Update[]): number {
@@ -215,10 +181,6 @@ function oneByOne(client: Client, updates: readonly Update[]): number {
     if (performance.now() - start > patienceMs) return Infinity;
   }
   return performance.now() - start;
-}
-
-function averageBytes(updates: readonly Update[], edits: number): number {
-  return Math.round(updates.reduce((sum, update) => sum + bytesOf(update), 0) / edits);
 }
 
 function timed(work: () => void): number {

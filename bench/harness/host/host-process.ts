@@ -1,14 +1,17 @@
-/** An application that owns a shared directory, and measures what that costs it. */
+/** An application that embeds Truba, and measures what that costs it. */
 import assert from "node:assert/strict";
+import { randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { monitorEventLoopDelay } from "node:perf_hooks";
 import { setTimeout as sleep } from "node:timers/promises";
 import { silentLogger } from "../../../src/base/logger.ts";
 import type * as truba from "../../../src/index.ts";
+import { inFlight } from "../callers.ts";
 import { type Job, JobLedger } from "../job-ledger.ts";
 import { percentile, spread } from "../measure.ts";
 import { fail, serveCalls } from "../serve-calls.ts";
 import { Syncs } from "../sync-shim.ts";
+import type { Figures } from "../table.ts";
 
 export interface HostSetup {
   /** The URL of a built library. */
@@ -16,8 +19,6 @@ export interface HostSetup {
   readonly data: string;
 }
 
-/** Values by the title of their row. */
-export type Figures = Record<string, number>;
 export type HostCalls = typeof calls;
 
 const jobsPerSecond = 500;
@@ -52,13 +53,13 @@ async function steady(seconds: number): Promise<Figures> {
   const after = usage();
   const used = (name: keyof typeof after): number => after[name] - before[name];
   return {
-    "CPU of the main thread, %": (100 * used("mainMs")) / used("elapsedMs"),
-    "event loop busy or blocked, %": (100 * used("activeMs")) / used("elapsedMs"),
-    "CPU of all threads, %": (100 * used("cpuMs")) / used("elapsedMs"),
+    "CPU of the main thread [%]": (100 * used("mainMs")) / used("elapsedMs"),
+    "event loop busy or blocked [%]": (100 * used("activeMs")) / used("elapsedMs"),
+    "CPU of all threads [%]": (100 * used("cpuMs")) / used("elapsedMs"),
     "syncs per job": used("syncsCount") / pushesMs.length,
-    "median of a push, ms": percentile(pushesMs, 0.5),
-    "p99 of a push, ms": percentile(pushesMs, 0.99),
-    "RSS, MiB": process.memoryUsage.rss() / 2 ** 20,
+    "median of a push [ms]": percentile(pushesMs, 0.5),
+    "p99 of a push [ms]": percentile(pushesMs, 0.99),
+    "RSS [MiB]": process.memoryUsage.rss() / 2 ** 20,
   };
 }
 
@@ -78,7 +79,7 @@ async function lone(count: number): Promise<Figures> {
   }
   return {
     "syncs from the push to its handler": spread(counts).median,
-    "time from the push to its handler, ms": spread(delaysMs).median,
+    "time from the push to its handler [ms]": spread(delaysMs).median,
   };
 }
 
@@ -91,17 +92,17 @@ async function stall(seconds: number): Promise<Figures> {
   const duringMs = await longestBlockMs();
   assert.ok(percentile(await pushes, 1) > stallMs / 2, "no push waited for the stalled sync");
   return {
-    "longest block, ms": duringMs,
-    "the same until all jobs are done, ms": await longestBlockMs(),
+    "longest block [ms]": duringMs,
+    "longest block until all jobs are done [ms]": await longestBlockMs(),
   };
 }
 
-async function fill(count: number): Promise<void> {
+async function fill(count: number, bytes: number, then: "close" | "stay"): Promise<void> {
   const { db, jobs } = await openJobs();
   await jobs.create();
-  const small = new JobLedger(200);
-  while (small.madeCount < count) await jobs.pushMany(small.makeMany(1_000));
-  await db.close();
+  const made = new JobLedger(bytes);
+  while (made.madeCount < count) await jobs.pushMany(made.makeMany(1_000));
+  if (then === "close") await db.close();
 }
 
 async function reopen(count: number): Promise<Figures> {
@@ -111,10 +112,52 @@ async function reopen(count: number): Promise<Figures> {
   assert.equal((await jobs.count()).waiting, count);
   const elapsedMs = performance.now() - startMs;
   return {
-    "longest block, ms": await longestBlockMs(),
-    "time until the tasks are counted, ms": elapsedMs,
-    "RSS, MiB": process.memoryUsage.rss() / 2 ** 20,
+    "longest block [ms]": await longestBlockMs(),
+    "time until the tasks are counted [ms]": elapsedMs,
+    "RSS [MiB]": process.memoryUsage.rss() / 2 ** 20,
   };
+}
+
+/** Pushes one job after the other. Resolves with the longest time that a push took. */
+async function longestPushMs(seconds: number): Promise<number> {
+  let longestMs = 0;
+  for (const endMs = performance.now() + 1_000 * seconds; performance.now() < endMs;) {
+    const startMs = performance.now();
+    await push(ledger.make());
+    longestMs = Math.max(longestMs, performance.now() - startMs);
+    await sleep(5);
+  }
+  return longestMs;
+}
+
+/** Opens the directory while another process owns it. */
+async function share(): Promise<void> {
+  const { jobs } = await openJobs();
+  push = (job) => jobs.push(job);
+}
+
+/** Writes records of 1,000 random bytes to PostgreSQL. */
+async function fillLog(log: string, logSchema: string, megabytes: number): Promise<void> {
+  await using db = await open(data, { log, logSchema, logger: silentLogger });
+  const records = db.records();
+  await inFlight(1_000 * megabytes, 1_000, (at) => records.set(`record ${at}`, randomBytes(1_000)));
+}
+
+async function coldStart(log: string, logSchema: string): Promise<Figures> {
+  const startMs = performance.now();
+  await using db = await open(data, { log, logSchema, logger: silentLogger });
+  assert.ok(await db.records().get("record 0"), "the records are missing");
+  return { "time until a record is read [s]": (performance.now() - startMs) / 1_000 };
+}
+
+async function openLog(log: string): Promise<void> {
+  await open(data, { log, logger: silentLogger });
+}
+
+async function idle(seconds: number): Promise<Figures> {
+  const before = usage();
+  await sleep(1_000 * seconds);
+  return { "CPU [%]": (usage().cpuMs - before.cpuMs) / (10 * seconds) };
 }
 
 /** Late jobs are not skipped. Resolves when all are handled, with the sorted times of the pushes. */
@@ -152,5 +195,18 @@ function usage() {
   };
 }
 
-const calls = { work, steady, lone, stall, fill, reopen };
+const calls = {
+  work,
+  steady,
+  lone,
+  stall,
+  fill,
+  reopen,
+  share,
+  longestPushMs,
+  fillLog,
+  coldStart,
+  openLog,
+  idle,
+};
 serveCalls(calls);

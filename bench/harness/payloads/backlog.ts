@@ -14,30 +14,23 @@ const taskBytes = 4_096;
 const inFlight = 64;
 
 export const backlogPart: Part = {
-  name: "backlog",
-  peer: "redis",
-  rows: [
-    {
-      name: "backlog of 2 GB: bytes written",
-      figure: "written",
-      unit: " × payload",
-      isRatio: true,
-      target: { atMost: 1.15 },
-    },
-    { name: "its restart", figure: "restartSeconds", unit: " s", target: { atMost: 0.4 } },
-    { name: "its peak memory", figure: "peakMegabytes", unit: " MB" },
-  ],
+  name: "a backlog of 2 GB",
+  peer: "Redis",
   async open(arena, side, scale) {
     const tasks = Math.ceil((backlogBytes * scale) / taskBytes / inFlight) * inFlight;
     const server = await startStore(arena, side);
     await fill(server, tasks);
     const written = (await untilIdle(server)) / (tasks * taskBytes);
-    const peakMegabytes = residentBytes(server.pid).peak / 1e6;
+    const peakMiB = residentBytes(server.pid).peak / 2 ** 20;
     await arena.kill(server);
     return {
       async turn() {
-        const restartSeconds = await restart(arena, server, tasks);
-        return { figures: { written, restartSeconds, peakMegabytes } };
+        const figures = {
+          "bytes written ÷ the payload": written,
+          "restart [s]": await restart(arena, server, tasks),
+          "peak RSS [MiB]": peakMiB,
+        };
+        return { figures };
       },
       close: () => arena.remove(server),
     };

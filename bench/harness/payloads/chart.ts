@@ -1,6 +1,5 @@
 /** Draws throughput and p99 over time as an SVG: a row of two panels for each part. */
 import { must } from "../../../src/base/assert.ts";
-import type { ServerName } from "../servers.ts";
 import { grouped } from "../table.ts";
 import type { PartResult, Turn } from "./part.ts";
 import type { Point } from "./timeline.ts";
@@ -41,13 +40,11 @@ export function payloadsChart(results: readonly PartResult[]): string {
 }
 
 function linesOf({ part, turns }: PartResult): Line[] {
-  const sides: [ServerName, string][] = [
-    [part.peer, "#d55e00"],
-    ["truba", "#0072b2"],
+  const sides = [
+    { name: part.peer, colour: "#d55e00", points: median(turns.redis)?.timeline ?? [] },
+    { name: "Truba", colour: "#0072b2", points: median(turns.truba)?.timeline ?? [] },
   ];
-  return sides
-    .map(([name, colour]) => ({ name, colour, points: median(turns[name] ?? [])?.timeline ?? [] }))
-    .filter(({ points }) => points.length > 0);
+  return sides.filter(({ points }) => points.length > 0);
 }
 
 function median(turns: readonly Turn[]): Turn | undefined {
@@ -55,7 +52,7 @@ function median(turns: readonly Turn[]): Turn | undefined {
 }
 
 function rateOf({ figures }: Turn): number {
-  return figures["perSecond"] ?? 0;
+  return figures["rate [/s]"] ?? 0;
 }
 
 function panel(title: string, lines: readonly Line[], field: "perSecond" | "p99Ms"): string {

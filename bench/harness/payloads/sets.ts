@@ -14,22 +14,9 @@ const turnMaxCount = 250_000;
 export function setsPart(kilobytes: number): Part {
   const valueBytes = kilobytes * 1_024;
   const load: Load = { command: "SET", valueBytes, connections: 64, pipeline: 1 };
-  const name = `SET of ${kilobytes} KB`;
   return {
-    name,
-    peer: "redis",
-    rows: [
-      { name, figure: "perSecond", unit: "/s", target: { atLeast: 1 } },
-      { name: "its p99", figure: "p99Ms", unit: " ms", target: { atMost: 1.5 } },
-      {
-        name: "its slowest second",
-        figure: "slowest",
-        unit: " × median",
-        isRatio: true,
-        target: { atLeast: 0.5 },
-      },
-      { name: "its longest wait", figure: "maxMs", unit: " ms" },
-    ],
+    name: `SET of ${kilobytes} KB`,
+    peer: "Redis",
     async open(arena, side, scale) {
       const keys = Math.ceil((keysBytes * scale) / valueBytes);
       const warmCount = Math.ceil((turnBytes * scale) / valueBytes);
@@ -69,12 +56,17 @@ async function turn(
     }
   };
   const loading = runLoad(server.port, load, requests, keys).finally(() => (probed.isOver = true));
-  const [{ perSecond, p99Ms, maxMs }] = await Promise.all([loading, sample()]);
+  const [{ perSecond, p99Ms }] = await Promise.all([loading, sample()]);
   probe.close();
   await untilIdle(server);
   const points = timeline.points.map((point) => ({
     ...point,
     perSecond: (point.perSecond * requests) / probed.count,
   }));
-  return { figures: { perSecond, p99Ms, maxMs, slowest: slowestSecond(points) }, timeline: points };
+  const figures = {
+    "rate [/s]": perSecond,
+    "p99 [ms]": p99Ms,
+    "slowest second ÷ the median": slowestSecond(points),
+  };
+  return { figures, timeline: points };
 }

@@ -7,8 +7,7 @@ import type { Arena, RunningServer, ServerName } from "../servers.ts";
 
 /** As by default, Redis rewrites its file whenever that has doubled. Truba writes checkpoints. */
 export function startStore(arena: Arena, name: ServerName, data?: string): Promise<RunningServer> {
-  const isRedis = name === "redis" || name === "bullmq";
-  return arena.start(name, data, isRedis ? ["--auto-aof-rewrite-percentage", "100"] : []);
+  return arena.start(name, data, name === "redis" ? ["--auto-aof-rewrite-percentage", "100"] : []);
 }
 
 /** Waits until the server's background writes have ended. Returns all bytes that it has written. */

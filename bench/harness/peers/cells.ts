@@ -1,7 +1,10 @@
 /** The cells, by the name that `--cells` uses. */
 import type { MeasuredProcess } from "../measured-process.ts";
+import type { ProgramLoad } from "./bullmq-program.ts";
+import type { ItemKind } from "./library.ts";
 import type { Sample } from "./meter.ts";
-import type { SideCalls, Subject } from "./side-process.ts";
+import type { SideCalls } from "./side-process.ts";
+import type { SideName } from "./sides.ts";
 
 export type Application = MeasuredProcess<SideCalls>;
 
@@ -9,21 +12,22 @@ export type Application = MeasuredProcess<SideCalls>;
 interface Size {
   readonly seconds: number;
   readonly backlogCount: number;
-  readonly defaultBacklogCount: number;
+  /** Scales the cells that have the same count for all sides. */
+  readonly scale: number;
 }
 
 export interface Cell {
-  readonly subject: Subject;
   /** The title of each sample that a turn returns. */
   readonly columns: readonly string[];
   /** The size of the warm-up, in turns. */
   readonly warmTurns: number;
+  /** A side that the cell cannot compare. */
+  readonly without?: SideName;
   turn(application: Application, size: Size): Promise<Sample[]>;
 }
 
 export const cells = {
   small: {
-    subject: "jobs",
     columns: ["200 B"],
     warmTurns: 4,
     turn: async (application, { seconds }) => [
@@ -31,7 +35,6 @@ export const cells = {
     ],
   },
   large: {
-    subject: "jobs",
     columns: ["4 KB"],
     warmTurns: 1,
     turn: async (application, { seconds }) => [
@@ -39,23 +42,22 @@ export const cells = {
     ],
   },
   single: {
-    subject: "jobs",
     columns: ["One push at a time"],
     // V8 needs several thousand calls to compile a path.
     warmTurns: 16,
     turn: async (application, { seconds }) => [await application.call("single", seconds / 2)],
   },
   default: {
-    subject: "jobs",
     columns: ["Default worker"],
     warmTurns: 1,
-    async turn(application, { defaultBacklogCount }) {
-      const { drain } = await application.call("backlog", defaultBacklogCount, "default");
+    // It fetches one job every two seconds.
+    without: "pg-boss",
+    async turn(application, { backlogCount }) {
+      const { drain } = await application.call("backlog", Math.ceil(backlogCount / 10), "default");
       return [drain];
     },
   },
   backlog: {
-    subject: "jobs",
     columns: ["Bulk pushes", "Working them off"],
     warmTurns: 0.2,
     async turn(application, { backlogCount }) {
@@ -64,7 +66,6 @@ export const cells = {
     },
   },
   runs: {
-    subject: "runs",
     columns: ["64 in flight"],
     warmTurns: 8,
     async turn(application, { seconds }) {
@@ -74,11 +75,40 @@ export const cells = {
     },
   },
   "single-run": {
-    subject: "runs",
     columns: ["1 in flight"],
     warmTurns: 1,
     turn: async (application, { seconds }) => [
       await application.call("runs", { inFlight: 1, seconds }),
     ],
   },
+  add: programCell("Add and process", { isBacklog: false, isTypical: false }),
+  "add-typical": programCell("The same, typical options", { isBacklog: false, isTypical: true }),
+  drain: programCell("Drain a backlog", { isBacklog: true, isTypical: false }),
+  "drain-typical": programCell("The same, typical options", { isBacklog: true, isTypical: true }),
+  "plain-task": itemsCell("A task without a map", "plain task"),
+  "map-steps": itemsCell("`ctx.step`", "step"),
+  "map-tasks": itemsCell("`ctx.task`", "task"),
 } satisfies Record<string, Cell>;
+
+export type CellName = keyof typeof cells;
+
+function programCell(title: string, load: Omit<ProgramLoad, "count">): Cell {
+  return {
+    columns: [title],
+    // The rate of a new Truba server rises for three turns.
+    warmTurns: 3,
+    turn: async (application, { scale }) => [
+      await application.call("program", { ...load, count: Math.ceil(20_000 * scale) }),
+    ],
+  };
+}
+
+function itemsCell(title: string, kind: ItemKind): Cell {
+  return {
+    columns: [title],
+    warmTurns: 1,
+    turn: async (application, { scale }) => [
+      await application.call("items", kind, Math.ceil(5_000 * scale)),
+    ],
+  };
+}

@@ -1,4 +1,5 @@
 /** What the cells need from each library. */
+import type * as bullmq from "bullmq";
 import type { Job } from "../job-ledger.ts";
 
 export const loopback = "127.0.0.1";
@@ -41,7 +42,16 @@ export type Workflow = (step: Step, input: number) => Promise<number>;
 /** Starts a run, and resolves with its result once that is durable. */
 export type RunWorkflow = (input: number) => Promise<unknown>;
 
+export type BullMqClasses = Pick<typeof bullmq, "Queue" | "Worker"> &
+  Pick<bullmq.QueueOptions, "connection">;
+
+export type ItemKind = "plain task" | "step" | "task";
+/** Resolves with the double of each number. Steps and tasks are the items of one map. */
+export type DoubleAll = (kind: ItemKind, numbers: number[]) => Promise<unknown>;
+
 export interface Library {
   openQueue?(place: Place): Promise<JobQueue>;
   openEngine?(place: Place, workflow: Workflow): Promise<RunWorkflow>;
+  openBullMq?(place: Place): Promise<BullMqClasses>;
+  openMaps?(place: Place): Promise<DoubleAll>;
 }

@@ -4,13 +4,16 @@ import { createRequire } from "node:module";
 import { resolve } from "node:path";
 import pinned from "../../peer-packages.json" with { type: "json" };
 
-/** Throws unless the directory has the pinned versions, whose defaults are known to be safe. */
-export function checkPeers(peers: string): void {
-  if (Number.parseInt(process.versions.node) < 24)
-    throw new Error(`this is Node.js ${process.versions.node}; the peers need 24 or later`);
+/** The first that is not installed in its pinned version, whose defaults are known to be safe. */
+export function missingPackage(peers: string): string | undefined {
   for (const [name, version] of Object.entries(pinned.dependencies))
-    if (installedVersion(peers, name) !== version)
-      throw new Error(`${peers} lacks ${name} ${version}; bench/README.md shows how to install it`);
+    if (installedVersion(peers, name) !== version) return `${name} ${version}`;
+  return existsSync(restateProgram(peers)) ? undefined : "Restate's server for this processor";
+}
+
+export function restateProgram(peers: string): string {
+  const name = `@restatedev/restate-server-linux-${process.arch}`;
+  return resolve(peers, "node_modules", name, "bin", "restate-server");
 }
 
 /** The caller declares the part of the package's types that it uses. */

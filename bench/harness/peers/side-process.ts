@@ -6,12 +6,13 @@ import assert from "node:assert/strict";
 import { must } from "../../../src/base/assert.ts";
 import { callsPerSecond } from "../callers.ts";
 import { serveCalls } from "../serve-calls.ts";
+import { type ProgramLoad, runProgram } from "./bullmq-program.ts";
 import { JobLoads } from "./job-loads.ts";
-import type { Place, Tuning, Workflow } from "./library.ts";
+import type { ItemKind, Place, Tuning, Workflow } from "./library.ts";
 import { type Sample, startMeter } from "./meter.ts";
 import { type SideName, sides } from "./sides.ts";
 
-export type Subject = "jobs" | "runs";
+export type Subject = "jobs" | "runs" | "program" | "maps";
 export type SideCalls = typeof calls;
 
 export interface SideSetup {
@@ -37,6 +38,8 @@ const { name, subject, place } = JSON.parse(process.argv[2] ?? "") as SideSetup;
 const { library } = sides[name];
 const queue = subject === "jobs" ? await library.openQueue?.(place) : undefined;
 const run = subject === "runs" ? await library.openEngine?.(place, threeSteps) : undefined;
+const classes = subject === "program" ? await library.openBullMq?.(place) : undefined;
+const doubleAll = subject === "maps" ? await library.openMaps?.(place) : undefined;
 const jobs = queue && new JobLoads(queue, place.server);
 
 async function runs(load: { seconds: number; inFlight: number }): Promise<Sample> {
@@ -51,10 +54,24 @@ async function runs(load: { seconds: number; inFlight: number }): Promise<Sample
   return read(count);
 }
 
+async function items(kind: ItemKind, count: number): Promise<Sample> {
+  const numbers = Array.from({ length: count }, (_, at) => at);
+  const read = startMeter(place.server);
+  const results = await must(doubleAll)(kind, numbers);
+  const sample = read(count);
+  assert.deepEqual(
+    results,
+    numbers.map((number) => 2 * number),
+  );
+  return sample;
+}
+
 const calls = {
   flow: (load: { bytes: number; seconds: number }) => must(jobs).flow(load),
   single: (seconds: number) => must(jobs).single(seconds),
   backlog: (count: number, tuning: Tuning) => must(jobs).backlog(count, tuning),
   runs,
+  program: (load: ProgramLoad) => runProgram(must(classes), place.server, load),
+  items,
 };
 serveCalls(calls);

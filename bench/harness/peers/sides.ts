@@ -23,14 +23,12 @@ export interface Side {
   readonly bypassesShim?: true;
   /** A smaller backlog, for a side that would need minutes for five rounds of the full one. */
   readonly backlogCount?: number;
-  /** The backlog of its default worker, if not a tenth of the other. */
-  readonly defaultBacklogCount?: number;
 }
 
 const table = {
   embedded: { title: "embedded", library: truba("embedded") },
-  shared: { title: "shared", library: truba("shared") },
-  server: { title: "server", library: truba("server"), server: "truba" },
+  shared: { title: "a shared directory", library: truba("shared") },
+  server: { title: "a server", library: truba("server"), server: "truba" },
   postgres: { title: "on PostgreSQL", library: truba("postgres"), server: "postgres" },
   bullmq: {
     title: "BullMQ",
@@ -61,8 +59,6 @@ const table = {
     server: "postgres",
     rivals: ["postgres"],
     backlogCount: 20_000,
-    // It fetches one job every two seconds.
-    defaultBacklogCount: 2,
   },
   graphile: {
     title: "graphile-worker",
@@ -104,5 +100,5 @@ export function isPeer(name: SideName): boolean {
 export function titleOf({ name, against }: Entrant): string {
   const { title, skipsSync } = sides[name];
   if (isPeer(name)) return skipsSync ? `${title} (no sync)` : title;
-  return `${against === undefined ? "Truba" : "other build"} ${title}`;
+  return against === undefined ? title : `${title}, other build`;
 }

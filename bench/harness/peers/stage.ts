@@ -1,37 +1,25 @@
 /** Starts each side's server and application. Every server listens on loopback only. */
-import { chmodSync, existsSync, mkdtempSync } from "node:fs";
+import { chmodSync, mkdtempSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { resolve } from "node:path";
 import { must, unreachable } from "../../../src/base/assert.ts";
 import { libraryBeside, main } from "../../../test/support/build.ts";
-import { PostgresServer, noPostgres } from "../../../test/support/postgres/postgres-server.ts";
+import { PostgresServer } from "../../../test/support/postgres/postgres-server.ts";
 import { freePort } from "../../../test/support/resources.ts";
 import { MeasuredProcess } from "../measured-process.ts";
 import { redisArguments } from "../redis.ts";
-import { Arena, onPath, unavailable } from "../servers.ts";
+import { Arena } from "../servers.ts";
 import { type Environment, Syncs, shimEnvironment } from "../sync-shim.ts";
 import type { Application } from "./cells.ts";
 import { type Server, loopback } from "./library.ts";
+import { restateProgram } from "./packages.ts";
 import type { SideSetup, Subject } from "./side-process.ts";
-import { type Entrant, type ServerKind, type SideName, isPeer, sides } from "./sides.ts";
+import { type Entrant, type ServerKind, isPeer, sides } from "./sides.ts";
 
 interface StageOptions {
   readonly peers: string | undefined;
   /** The least duration of a sync. */
   readonly syncMs: number;
-}
-
-/** Why a side cannot take part; undefined if it can. */
-export function obstacle(name: SideName, { peers, syncMs }: StageOptions): string | undefined {
-  const { server, bypassesShim, skipsSync } = sides[name];
-  if (isPeer(name) && peers === undefined) return "it needs --peers";
-  if (syncMs > 0 && bypassesShim && !skipsSync) return "its syncs cannot be slowed";
-  if (server === "postgres" && noPostgres) return noPostgres;
-  if (server === "redis" || server === "redis-everysec") return unavailable("redis");
-  if (server === "nats" && !onPath("nats-server")) return "nats-server is not installed";
-  if (server === "restate" && !existsSync(restateProgram(must(peers))))
-    return "its server is not installed for this processor";
-  return isPeer(name) ? undefined : unavailable("truba");
 }
 
 export class Stage implements AsyncDisposable {
@@ -126,11 +114,6 @@ export class Stage implements AsyncDisposable {
   #freshFolder(): string {
     return mkdtempSync(resolve(this.#arena.directory, "data-"));
   }
-}
-
-function restateProgram(peers: string): string {
-  const name = `@restatedev/restate-server-linux-${process.arch}`;
-  return resolve(peers, "node_modules", name, "bin", "restate-server");
 }
 
 function restateVariables(ports: {

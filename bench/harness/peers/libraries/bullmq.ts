@@ -28,4 +28,8 @@ export const bullmq: Library = {
       clear: () => queue.clean(0, 0, "completed"),
     };
   },
+  async openBullMq({ code, server }) {
+    const { Queue, Worker } = loadPeer(code, "bullmq") as typeof peer;
+    return { Queue, Worker, connection: { host: loopback, port: must(server).port } };
+  },
 };

@@ -1,6 +1,9 @@
 /** A built Truba, in each of the ways that an application can run it. */
+import type * as bullmq from "bullmq";
 import { must, unreachable } from "../../../../src/base/assert.ts";
+import type * as entry from "../../../../src/bullmq.ts";
 import type * as built from "../../../../src/index.ts";
+import { inFlight } from "../../callers.ts";
 import type { Job } from "../../job-ledger.ts";
 import { fail } from "../../serve-calls.ts";
 import { type Library, type Place, loopback, prefetchCount } from "../library.ts";
@@ -9,6 +12,8 @@ import { databaseUrl } from "./postgres.ts";
 export type Mode = "embedded" | "shared" | "server" | "postgres";
 
 const concurrency = 64;
+/** Items in flight, in a map and without one. */
+const itemsWidth = 20;
 
 export function truba(mode: Mode): Library {
   return {
@@ -38,6 +43,33 @@ export function truba(mode: Mode): Library {
         workflow((name, work) => ctx.step(name, work), input),
       );
       return async (input) => orders.result((await orders.start(input)).id);
+    },
+    async openBullMq(place) {
+      const { withTruba } = (await import(new URL("bullmq.js", place.code).href)) as typeof entry;
+      return { ...withTruba<typeof bullmq>(await openDatabase(mode, place)), connection: {} };
+    },
+    async openMaps(place) {
+      const { json, queue } = await load(place);
+      const db = await openDatabase(mode, place);
+      const definition = queue("doubles", { schema: json<number>(), result: json<number>() });
+      const [doubles, maps] = [db.queue(definition), db.workflows("map")];
+      await doubles.create();
+      doubles.work({ concurrency: itemsWidth, onError: fail }, ({ value }) => 2 * value);
+      maps.work({ onError: fail }, (run, input: { kind: string; numbers: number[] }) =>
+        run.map("items", input.numbers, { concurrency: itemsWidth }, (ctx, number) =>
+          input.kind === "step"
+            ? ctx.step("double", () => 2 * number)
+            : ctx.task("double", definition, number),
+        ),
+      );
+      return async (kind, numbers) => {
+        if (kind !== "plain task") return maps.result((await maps.start({ kind, numbers })).id);
+        const results: unknown[] = [];
+        await inFlight(numbers.length, itemsWidth, async (at) => {
+          results[at] = await doubles.result((await doubles.push(must(numbers[at]))).task);
+        });
+        return results;
+      };
     },
   };
 }
