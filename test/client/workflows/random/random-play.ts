@@ -236,10 +236,19 @@ export class Play {
     if (step === undefined) return false;
     return runs.retry(this.#plan.id, { from: `${step.type}:${step.name}` }).then(
       () => true,
-      ({ message }: Error) => (
-        assert.match(message, /can go back$|whose undo has run|no such step/),
-        false
-      ),
+      async ({ message }: Error) => {
+        const [, shared] = /would also repeat the parallel .* named "(\w+)"/.exec(message) ?? [];
+        if (shared === undefined)
+          assert.match(message, /can go back$|whose undo has run|no such step/);
+        else {
+          const { steps: calls = [] } = await runs.get(this.#plan.id);
+          assert.ok(
+            calls.some(({ name }) => name === `${shared}#2`),
+            `no two calls share that name: ${message}`,
+          );
+        }
+        return false;
+      },
     );
   }
 
