@@ -54,8 +54,11 @@ export const longRound = {
       isAlone: true,
     },
     upgrade: { command: "test/long/upgrade/main.ts" },
-    outage: { command: "test/long/outage/main.ts" },
-    ledger: { command: "test/long/ledger/main.ts --programs # --seed @", size: [2_000, 20_000] },
+    outage: { command: "test/long/outage/main.ts --only memory.cluster" },
+    ledger: {
+      command: "scripts/bundled.mjs test/long/ledger/main.ts --programs # --seed @",
+      size: [2_000, 20_000],
+    },
     archive: { command: "test/long/archive/main.ts --kills # --seed @", size: [10, 40] },
     ownership: { command: "test/long/ownership/main.ts --rounds # --seed @", size: [60, 300] },
     crash: { command: "test/long/crash/main.ts --rounds # --seed @", size: [10, 200] },
@@ -130,6 +133,7 @@ export const releaseRound = {
   minutes: 180,
   rounds: {
     mutants: { command: "scripts/mutants.ts --jobs 1", progress: /^\S+ +\d+ s {2}/ },
+    outages: { command: "test/long/outage/main.ts" },
     "workflow-days": { command: "test/long/workflows/days.ts" },
     platforms: { command: "test/long/platforms/main.ts" },
     "postgres-newest": { command: "test/long/postgres/newest-main.ts" },
