@@ -31,7 +31,7 @@ const { values: flags } = parseArgs({
   },
 });
 const count = positive("count", flags.count ?? (flags.quick ? "5000" : "100000"));
-/** For failures and runs, which take longer to make. */
+/** For runs and repeated failures, which take longer to make. */
 const slowCount = Math.ceil(count / 5);
 const queuesCount = Math.ceil(count / 4_000);
 const value = "v".repeat(1_000);
@@ -64,7 +64,7 @@ await failed("the same, if each error message has a new UUID", {
   idOf: () => randomUUID(),
 });
 await each("a session", (db) => db.sessions("kind").new(value));
-await measure("a session after a failure", failSessions, slowCount);
+await measure("a session after a failure", failSessions);
 await measure("a sleeping run, with its input of 128 bytes", sleepingRuns, slowCount);
 await measure("a finished run of five steps with large results", finishedRuns, slowCount);
 report({ rounds: 1, tables: [table] });
@@ -78,12 +78,13 @@ function tasks(name: string, optionsOf: (index: number) => PushOptions, into = "
 }
 
 function failed(name: string, failures: Failures): Promise<void> {
-  return measure(name, (db) => failTasks(db, failures), slowCount);
+  const tasksCount = failures.times === 1 ? count : slowCount;
+  return measure(name, (db) => failTasks(db, tasksCount, failures), tasksCount);
 }
 
-async function failTasks(db: Truba, failures: Failures): Promise<void> {
+async function failTasks(db: Truba, tasksCount: number, failures: Failures): Promise<void> {
   const failing = db.queue("q");
-  await times(slowCount, () => failing.push(value));
+  await times(tasksCount, () => failing.push(value));
   const fail = (task: Task<unknown>) => {
     const end = failures.dead ? { dead: true } : { delay: 3_600_000 + randomInt(3_600_000) };
     return task.nack({
@@ -98,12 +99,12 @@ async function failTasks(db: Truba, failures: Failures): Promise<void> {
 async function failSessions(db: Truba): Promise<void> {
   const sessions = db.sessions("kind");
   let failedCount = 0;
-  await times(slowCount, () => sessions.start(value));
+  await times(count, () => sessions.start(value));
   await using _ = sessions.handle({ concurrency: 64, onError() {} }, ({ id }) => {
     failedCount++;
     throw outageError(id);
   });
-  const isDone = (): boolean => failedCount >= slowCount;
+  const isDone = (): boolean => failedCount >= count;
   while (!isDone()) await sleep(100);
 }
 

@@ -7,7 +7,7 @@ import assert from "node:assert/strict";
 import { randomBytes, randomInt, randomUUID } from "node:crypto";
 import { EventEmitter, once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
-import { Ticker } from "../../../bench/harness/workflows/ticker.ts";
+import { Ticker } from "./ticker.ts";
 import type * as front from "../../../src/bullmq.ts";
 import type * as library from "../../../src/index.ts";
 import { libraryBeside, programIn } from "../../support/build.ts";
