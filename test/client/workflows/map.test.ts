@@ -198,7 +198,7 @@ for (const isCaught of [true, false])
     if (isCaught) return;
     await w.runs.cancel("r");
     await w.after("1s");
-    assert.deepEqual(w.ran.toSorted(), ["a", "b", "undo a", "undo b"]);
+    assert.deepEqual(w.ran.map(String).toSorted(), ["a", "b", "undo a", "undo b"]);
   });
 
 function* endless() {
