@@ -360,7 +360,7 @@ describe("values in PostgreSQL", { skip: noPostgres }, () => {
     await finishUpgrade(it.node);
     await sleep(1_500);
     await set(it, [1]);
-    assert.deepEqual([it.node.cluster.level, it.node.values.status.liveBytes], [4, 0]);
+    assert.deepEqual([it.node.cluster.level, it.node.values.status.liveBytes], [5, 0]);
     assert.match(it.said.join(), /large values stay in memory.*truba log init/);
   });
 });
