@@ -329,6 +329,12 @@ export const errorKinds = {
     meaning:
       "The request id was already used for a different operation. Generate a new id for each request.",
   },
+  OUTOFORDER: {
+    status: 409,
+    retryable: true,
+    meaning:
+      "The request id names an earlier write that has not been applied. Nothing was changed. Only Truba's library sends such ids, and it resends both writes in order.",
+  },
   // Access
   NOAUTH: {
     status: 401,

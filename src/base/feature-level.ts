@@ -161,6 +161,9 @@ export const featureLevels = {
   keptHistories: 4,
   /** A run never reuses the event numbers of a removed run with its id. */
   outputBases: 4,
+
+  /** A request id can name the earlier writes that must be applied first. */
+  writeOrder: 5,
 } as const satisfies Record<string, Level>;
 
 export type Feature = keyof typeof featureLevels;

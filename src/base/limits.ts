@@ -12,6 +12,8 @@ export const limits = {
   tagMaxBytes: 64,
   /** Maximum length of a request id. */
   requestIdMaxBytes: 64,
+  /** The earlier writes that one request id can name. A group that follows more waits for them. */
+  earlierWritesMaxCount: 8,
   /** Maximum time to live of a record: 100 years. */
   expiryMaxSeconds: 3_155_760_000,
   /** Maximum operations in one atomic group. */

@@ -10,6 +10,7 @@ import { maxLevel } from "../base/feature-level.ts";
 import { limits } from "../base/limits.ts";
 import type { SharedLog } from "../log/shared-log.ts";
 import { type Growth, growthRanks } from "../machines/growth.ts";
+import { levelOfId } from "../machines/once/request-id.ts";
 import {
   type Operation,
   type AtomicOperations,
@@ -149,6 +150,10 @@ export class Admission implements LocalLimits {
     }
     const refusal = this.whyRejected();
     if (refusal !== undefined) return refusal;
+    if (this.#stack.level.current < maxLevel) {
+      const unsupported = this.whyUnsupported(levelOfId(requestId));
+      if (unsupported !== undefined) return unsupported;
+    }
     const { idRoom } = this.#parts;
     if (requestId !== undefined && idRoom.isFull(requestId) && !this.#stack.once.knows(requestId))
       return idRoom.refusal();

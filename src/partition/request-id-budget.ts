@@ -39,7 +39,7 @@ export class RequestIdBudget {
     if (this.#bytes >= this.#maxBytes) return true;
     const bytes = typeof id === "string" ? Buffer.from(id, "utf8") : id;
     this.#id.read(bytes, 0, bytes.length);
-    return this.#id.counter === 0;
+    return this.#id.counter === 0 || this.#id.givenBytes > 0;
   }
 
   /** Records how many bytes a partition's ids currently use. */

@@ -6,6 +6,12 @@ export function canonicalRequestId(id: string): string {
   return isUuid(bare) ? bare.toLowerCase() : bare;
 }
 
+/** The id that all attempts of a write share: the program's own, or else the library's. */
+export function withoutOrder(id: string): string {
+  const [library = id, , given] = id.split(" ");
+  return given ?? library;
+}
+
 /** The usual spellings of an id. Version 0.3.0 treated each as a separate id. */
 export function spellingsOf(id: string): readonly string[] {
   const plain = canonicalRequestId(id);

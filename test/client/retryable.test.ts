@@ -13,6 +13,8 @@ import type { CallOptions, Channel } from "../../src/protocol/channel.ts";
 const retryable: readonly ErrorCode[] = [
   // The queue has accepted nothing.
   "QUEUEFULL",
+  // The state machine has skipped the request, and has not stored its id.
+  "OUTOFORDER",
   // The request was rejected before it reached the log.
   ...(["REQUESTAHEAD", "OVERLOADED", "DISKFULL", "NOTLEADER", "NOQUORUM", "LOADING"] as const),
   "NOTARCHIVED",

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { limits } from "../../src/base/limits.ts";
+import { checkWriteId } from "../../src/machines/once/request-id.ts";
 import { Slab } from "../../src/state/slab.ts";
 import {
   Replica,
@@ -40,6 +41,70 @@ function forgetAll(replica: Replica, upTo = replica.moment.number): number {
 function write(i: number): Request {
   return withId(libraryId(i, 1), set("a", `${i}`));
 }
+
+suite("ordered ids (P11)", () => {
+  const after = (number: number, earlier: string, given = ""): Request =>
+    withId(`${libraryId(number, 1)} ${earlier} ${given}`.trimEnd(), set("a", `${number}`));
+
+  test("P11: a write is refused until each write that it names is applied", () => {
+    const replica = new Replica({ indexSeed: 3 });
+    assert.equal(codeOf(replica.one(start, after(3, "1,2"))), "OUTOFORDER");
+    replica.one(start, write(2));
+    const { digest } = replica.state;
+    assert.equal(codeOf(replica.one(start, after(3, "2,1"))), "OUTOFORDER");
+    assert.equal(replica.state.digest, digest);
+    replica.one(start, write(1));
+    const applied = replica.one(start, after(3, "1,2"));
+    assert.equal(replica.read("a")?.value, "3");
+    // Another attempt may name other writes, or none.
+    assert.deepEqual(replica.one(start, after(3, "9")), applied);
+    assert.deepEqual(replica.one(start, write(3)), applied);
+  });
+
+  test("P11: a write may follow one whose response the node has dropped", () => {
+    const replica = new Replica({ indexSeed: 3 });
+    for (let i = 1; i <= 40; i++) replica.one(start, withId(libraryId(i, i), set("b", "x")));
+    const late = withId(`${libraryId(41, 2)} 2`, set("a", "x"));
+    assert.equal(replica.one(start, late).kind, "record");
+  });
+
+  test("P3, P11: the program's id detects a repeat, which later writes can follow", () => {
+    const replica = new Replica({ indexSeed: 3, slab: new Slab() });
+    const first = replica.one(start, withId("order-17", set("a", "2")));
+    assert.equal(codeOf(replica.one(start, after(2, "1", "order-17"))), "OUTOFORDER");
+    assert.equal(codeOf(replica.one(start, after(3, "2"))), "OUTOFORDER");
+    replica.one(start, write(1));
+    assert.deepEqual(replica.one(start, after(2, "1", '"order-17"')), first);
+    assert.equal(replica.read("a")?.value, "1");
+    const restored = new Replica({ indexSeed: 4, slab: new Slab() }).restore(replica);
+    for (const each of [replica, restored]) {
+      const third = each.one(start, after(3, "2", "order-18"));
+      assert.deepEqual(each.one(start, withId("order-18", set("a", "3"))), third);
+      assert.equal(codeOf(each.one(start, after(4, "0", "order-18"))), "REQUESTREUSED");
+      assert.equal(each.read("a")?.value, "3");
+      forgetAll(each);
+      assert.equal(each.stack.once.count, 0);
+    }
+  });
+
+  test("only a well-formed ordered id may have a space", () => {
+    const id = libraryId(3, 1);
+    for (const good of [`${id} 2`, `${id} 1,2 x`, `${id} 0 ${"x".repeat(64)}`])
+      checkWriteId(Buffer.from(good));
+    const tails = [
+      "",
+      "x",
+      "1,",
+      "1 ",
+      "1 a b",
+      `1 ${id}`,
+      `1 ${"x".repeat(65)}`,
+      "1,2,3,4,5,6,7,8,9",
+    ];
+    for (const bad of ["order 17", ...tails.map((tail) => `${id} ${tail}`)])
+      assert.throws(() => checkWriteId(Buffer.from(bad)), { code: "BADVALUE" }, bad);
+  });
+});
 
 suite("request ids (P3)", () => {
   for (const [title, id, releasedMaxBytes] of [

@@ -22,18 +22,19 @@ const pushedMaxBytes = 10;
 
 const recordAnswers = recordStatuses.map((_, status) => Buffer.of(recordKind + status));
 const pushedAnswer = Buffer.of(pushedKind);
-const tooLarge = Buffer.of(tooLargeKind);
+/** The answer of an operation that was applied, and whose outcome is not kept here. */
+export const notStored = Buffer.of(tooLargeKind);
 
 /** Encodes the outcome of the operation with the given number. */
 export function encodeStoredOutcome(outcome: Outcome, number: number, level?: number): Buffer {
   const answer = encodeAny(outcome, number);
   if (answer.length <= limits.requestAnswerMaxBytes) return answer;
-  if (outcome.kind !== "group" || !supports(level, "pushEach")) return tooLarge;
+  if (outcome.kind !== "group" || !supports(level, "pushEach")) return notStored;
   // The pushes of a group do not count, because the caller has no other way to learn their results.
   const pushes = outcome.outcomes.filter(({ kind }) => kind === "pushed").length;
   return answer.length <= limits.requestAnswerMaxBytes + pushes * pushedMaxBytes
     ? answer
-    : tooLarge;
+    : notStored;
 }
 
 /** Returns `undefined` if the operation was applied but its outcome was too large to store. */

@@ -129,6 +129,20 @@ export class ClientOutcomes {
     };
   }
 
+  /**
+   * Whether the earlier requests that an id names are applied, or abandoned by their client. Call it
+   * after {@link find}.
+   */
+  hasEarlier({ earlier }: RequestIdReader): boolean {
+    const client = this.#found;
+    for (const counter of earlier) {
+      if (client === undefined) return false;
+      if (counter < client.floor || counter === client.counters.at(-1)) continue;
+      if (this.#answers.find(this.#keyOf(client, counter), 0, 16) === 0) return false;
+    }
+    return true;
+  }
+
   /** Stores the response to a request that {@link find} has just reported as new. */
   keep(id: RequestIdReader, { checksum, number, answer }: StoredOutcome): void {
     const client = this.#found ?? this.#addClient(id, number);

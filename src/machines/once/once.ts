@@ -6,6 +6,11 @@
  *     any other id                 kept for ten minutes                     stored-outcomes.ts
  *     an id in a format 1 batch    kept by the rules of version 0.3.0       released-outcomes.ts
  *
+ * An ordered id (request-id.ts) names earlier writes of its client. Until they are applied, its
+ * operation is refused with OUTOFORDER (P11). This one check covers every way in which a write can
+ * get lost or refused before the log, on whichever node. If the program has given its own id, the
+ * write is remembered under both: its own detects a repeat, and later writes name the library's.
+ *
  * No id expires early. The leader measures the ten minutes and logs an operation that removes the
  * expired ids (partition/request-id-expiry.ts), so jumps in log time have no effect. When the
  * memory for ids is full, requests with new ids wait before they enter the log
@@ -18,12 +23,17 @@ import type { Moment } from "../machine.ts";
 import type { OperationReader } from "../operation.ts";
 import { type ErrorOutcome, type Outcome, errorOutcome } from "../outcome.ts";
 import { type TableSlots, inAllPartitions } from "../row-slots.ts";
-import { decodeStoredOutcome, encodeStoredOutcome } from "./answer-codec.ts";
+import { decodeStoredOutcome, encodeStoredOutcome, notStored } from "./answer-codec.ts";
 import { ClientOutcomes } from "./client-outcomes.ts";
 import { type StoredOutcome, StoredOutcomes } from "./stored-outcomes.ts";
 import { operationChecksum } from "./operation-checksum.ts";
 import type { ReleasedOutcomes } from "./released-outcomes.ts";
 import { RequestIdReader } from "./request-id.ts";
+
+const outOfOrder = errorOutcome(
+  "OUTOFORDER",
+  "an earlier write of this client has not been applied; nothing was done",
+);
 
 export class Once {
   readonly #kept: StoredOutcomes;
@@ -31,6 +41,8 @@ export class Once {
   readonly #released: ReleasedOutcomes;
   /** Holds the most recently parsed request id. */
   readonly #id = new RequestIdReader();
+  /** Holds the program's own id, if `#id` ends with one. */
+  readonly #given = new RequestIdReader();
 
   constructor(state: State, released: ReleasedOutcomes) {
     this.#kept = new StoredOutcomes(state);
@@ -67,6 +79,7 @@ export class Once {
   knows(id: Buffer): boolean {
     const reader = this.#id;
     reader.read(id, 0, id.length);
+    if (reader.givenBytes > 0) reader.read(id, id.length - reader.givenBytes, reader.givenBytes);
     if (reader.counter > 0) return this.#clients.find(reader) !== undefined;
     return this.#kept.find(reader) !== 0;
   }
@@ -75,19 +88,36 @@ export class Once {
   recall(operation: OperationReader, moment: Moment): Outcome | undefined {
     const id = this.#id;
     id.read(operation.buffer, operation.requestIdStart, operation.requestIdBytes);
-    if (id.counter > 0) {
-      const known = this.#clients.find(id);
-      if (known === "below") return belowFloor(id);
-      return known === undefined ? undefined : answerOf(known, operation);
-    }
+    if (id.counter === 0) return this.#stored(id, operation) ?? this.#untimely(id, moment);
+    const known = this.#clients.find(id);
+    if (known === "below") return belowFloor(id);
+    if (known === undefined && !this.#clients.hasEarlier(id)) return outOfOrder;
+    if (id.givenBytes === 0) return known && answerOf(known, operation);
+    operation.requestIdStart = operation.bodyStart - id.givenBytes;
+    operation.requestIdBytes = id.givenBytes;
+    this.#given.read(operation.buffer, operation.requestIdStart, operation.requestIdBytes);
+    const stored = this.#stored(this.#given, operation);
+    if (known !== undefined) return stored ?? answerOf(known, operation);
+    if (stored === undefined) return this.#untimely(this.#given, moment);
+    // This repeats an earlier call. It changes nothing, but later writes may follow it.
+    const checksum = operationChecksum(operation);
+    this.#clients.keep(id, { checksum, number: moment.number + 1, answer: notStored });
+    return stored;
+  }
+
+  /** The outcome that is stored for an id of the program. */
+  #stored(id: RequestIdReader, operation: OperationReader): Outcome | undefined {
     const address = this.#kept.find(id);
     if (address !== 0) return answerOf(this.#kept.at(address), operation);
-    const before = this.#released.count === 0 ? undefined : this.#released.known(operation);
-    if (before !== undefined || id.timeMs < 0) return before;
-    const now = moment.timestamp;
-    if (id.timeMs > now + limits.requestAheadMaxMs) return ahead(id.timeMs - now);
-    if (id.timeMs <= Math.max(now - limits.onceWindowMs, this.#released.horizon))
-      return tooOld(now - id.timeMs);
+    return this.#released.count === 0 ? undefined : this.#released.known(operation);
+  }
+
+  /** The rejection of a new id whose timestamp is too far from log time. */
+  #untimely({ timeMs }: RequestIdReader, { timestamp: now }: Moment): Outcome | undefined {
+    if (timeMs < 0) return undefined;
+    if (timeMs > now + limits.requestAheadMaxMs) return ahead(timeMs - now);
+    if (timeMs <= Math.max(now - limits.onceWindowMs, this.#released.horizon))
+      return tooOld(now - timeMs);
     return undefined;
   }
 
@@ -102,6 +132,7 @@ export class Once {
     };
     if (isLibrary) this.#clients.keep(this.#id, kept);
     else this.#kept.keep(this.#id, kept);
+    if (this.#id.givenBytes > 0 && !isRetryable(outcome)) this.#kept.keep(this.#given, kept);
   }
 
   /** Whether {@link forget} would remove anything. */

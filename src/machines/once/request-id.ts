@@ -6,15 +6,28 @@
  *     ~CLIENT~N~B     from Truba's library: request N of a client (16 characters) that has the
  *                     answers to all its requests below N - B
  *     any other       compared as it is
+ *
+ * An *ordered id* extends the library's id of a write to the log (P11). Its spaces distinguish it
+ * from all other ids. The attempts of one write may differ in A.
+ *
+ *     ~CLIENT~N~B A,A      the write must follow the client's requests A; a single 0 names none
+ *     ~CLIENT~N~B A,A ID   the same, for a write to which the program has given its own ID
  */
 import { createHash } from "node:crypto";
 import { TrubaError } from "../../base/errors.ts";
+import { featureLevels, firstLevel } from "../../base/feature-level.ts";
 import { limits } from "../../base/limits.ts";
 import { isUuidV7, parseUuid, uuidBytes, uuidTextBytes, uuidV7Ms } from "../../base/uuid.ts";
 import { canonicalRequestId } from "../../protocol/request-id-spelling.ts";
 
 const quote = 0x22;
 const tilde = 0x7e;
+const space = 0x20;
+const comma = 0x2c;
+
+const orderedId = new RegExp(
+  `^~[!-~]{16}~\\d{1,15}~\\d{1,15} \\d{1,15}(?:,\\d{1,15}){0,${limits.earlierWritesMaxCount - 1}}(?:$| (?!"?~)(.+)$)`,
+);
 
 /** Returns the reason why the bytes are not a valid request id, or `undefined` if they are. */
 export function requestIdProblem(id: Uint8Array): string | undefined {
@@ -48,8 +61,14 @@ export class RequestIdReader {
   floor = 0;
   /** The timestamp of a version 7 UUID in ms since 1970. For any other id, -1. */
   timeMs = -1;
+  /** For an ordered id: the counters of the requests that must be applied first. */
+  readonly earlier: number[] = [];
+  /** For an ordered id: the length of the program's own id at its end. Otherwise 0. */
+  givenBytes = 0;
 
   read(source: Buffer, start: number, bytes: number): void {
+    while (this.earlier.length > 0) this.earlier.pop();
+    this.givenBytes = 0;
     if (isQuoted(source, start, bytes)) {
       const id = canonicalRequestId(source.toString("latin1", start, start + bytes));
       this.#readPlain(Buffer.from(id, "latin1"), 0, id.length);
@@ -87,7 +106,7 @@ export class RequestIdReader {
     }
     let behind = 0;
     const behindStart = ++at;
-    for (; at < end; at++) {
+    for (; at < end && source[at] !== space; at++) {
       const digit = (source[at] as number) - 0x30;
       if (digit < 0 || digit > 9) return false;
       behind = behind * 10 + digit;
@@ -97,7 +116,20 @@ export class RequestIdReader {
     this.floor = counter - behind;
     this.keyBytes = clientBytes;
     source.copy(this.key, 0, start + 1, start + 1 + clientBytes);
+    if (at < end) this.#readOrder(source, at, end);
     return true;
+  }
+
+  /** Reads what follows the first space. {@link checkWriteId} has checked its form. */
+  #readOrder(source: Buffer, firstSpace: number, end: number): void {
+    let at = firstSpace;
+    do {
+      let counter = 0;
+      for (at++; at < end && source[at] !== comma && source[at] !== space; at++)
+        counter = counter * 10 + (source[at] as number) - 0x30;
+      if (counter > 0) this.earlier.push(counter);
+    } while (at < end && source[at] === comma);
+    if (at < end) this.givenBytes = end - at - 1;
   }
 }
 
@@ -105,4 +137,21 @@ export class RequestIdReader {
 export function checkRequestId(id: Uint8Array): void {
   const bad = requestIdProblem(id);
   if (bad !== undefined) throw new TrubaError("BADVALUE", bad);
+}
+
+/** Like {@link checkRequestId}, for a write to the log, which may have an ordered id. */
+export function checkWriteId(id: Buffer): void {
+  const ordered = isOrdered(id) ? orderedId.exec(id.toString("latin1")) : null;
+  if (ordered === null) checkRequestId(id);
+  else if (ordered[1] !== undefined) checkRequestId(id.subarray(id.length - ordered[1].length));
+}
+
+/** The feature level that an operation with this checked id needs. */
+export function levelOfId(id: Buffer | undefined): number {
+  return id !== undefined && isOrdered(id) ? featureLevels.writeOrder : firstLevel;
+}
+
+function isOrdered(id: Buffer): boolean {
+  for (let at = counterStart; at < id.length; at++) if (id[at] === space) return true;
+  return false;
 }

@@ -1,6 +1,6 @@
 /** Request ids of writes, and the tags that determine the partition of a new session. */
 import { checksum } from "../../base/checksum.ts";
-import { checkRequestId } from "../../machines/once/request-id.ts";
+import { checkWriteId } from "../../machines/once/request-id.ts";
 import { keyIn } from "../../slots/request-slot.ts";
 import { tagOfKey } from "../../slots/tags.ts";
 import type { AnyRequest } from "../../protocol/verbs/requests.ts";
@@ -18,7 +18,7 @@ export function requestIdOf({
 }): Buffer | undefined {
   if (requestId === undefined) return undefined;
   const bytes = Buffer.from(requestId, "utf8");
-  checkRequestId(bytes);
+  checkWriteId(bytes);
   return bytes;
 }
 

@@ -9,7 +9,7 @@
  */
 import { createHash } from "node:crypto";
 import { type Clock, nextTurn } from "../../base/time/clock.ts";
-import { canonicalRequestId } from "../../protocol/request-id-spelling.ts";
+import { canonicalRequestId, withoutOrder } from "../../protocol/request-id-spelling.ts";
 import type { Operation } from "../../machines/operation.ts";
 import { type Outcome, errorOutcome, outcomeOf } from "../../machines/outcome.ts";
 import {
@@ -122,6 +122,6 @@ export class Sweep implements OutcomeSink {
 /** The id of a request's operation, where the request needs several. The first has number 0. */
 export function derivedRequestId(id: Buffer | undefined, number: number): Buffer | undefined {
   if (id === undefined || number === 0) return id;
-  const text = `${canonicalRequestId(id.toString("latin1"))} ${number}`;
+  const text = `${canonicalRequestId(withoutOrder(id.toString("latin1")))} ${number}`;
   return Buffer.from(createHash("sha256").update(text).digest("base64url"), "latin1");
 }

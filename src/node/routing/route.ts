@@ -15,6 +15,7 @@ import {
   growthOfOperation,
   growthRanks,
 } from "../../machines/growth.ts";
+import { levelOfId } from "../../machines/once/request-id.ts";
 import {
   type Operation,
   type AtomicOperations,
@@ -165,7 +166,8 @@ export class PartitionRoute implements ProposalTarget {
     const refusal = this.admit();
     if (refusal !== undefined) return sink.settle(tag, refusal);
     this.#parts.writer.write(operation, requestId);
-    this.#forward(growthOfOperation(operation), levelOfOperation(operation), sink, tag);
+    const level = Math.max(levelOfOperation(operation), levelOfId(requestId));
+    this.#forward(growthOfOperation(operation), level, sink, tag);
   }
 
   /** Like {@link submit}, for an atomic group. The outcome is `group`, `aborted` or `error`. */
@@ -175,7 +177,9 @@ export class PartitionRoute implements ProposalTarget {
     if (refusal !== undefined) return sink.settle(tag, refusal);
     const growth = growthOfAtomic(group.operations());
     const { onlyReads, level } = writeAtomic(this.#parts.writer, group, requestId);
-    this.#forward(growth, level, onlyReads ? readOnlySink(sink) : sink, tag);
+    // A host of an older version would take an ordered id for an ordinary one.
+    const needed = Math.max(level, levelOfId(requestId));
+    this.#forward(growth, needed, onlyReads ? readOnlySink(sink) : sink, tag);
   }
 
   /** Like {@link submit}, but returns a promise; for rare operations. Rejects with a TrubaError. */

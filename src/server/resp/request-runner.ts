@@ -9,7 +9,7 @@
  */
 import { must } from "../../base/assert.ts";
 import { TrubaError } from "../../base/errors.ts";
-import { checkRequestId } from "../../machines/once/request-id.ts";
+import { checkWriteId } from "../../machines/once/request-id.ts";
 import { growthOf } from "../../machines/growth.ts";
 import { type Outcome, type ValueOutcome, outcomeOf } from "../../machines/outcome.ts";
 import type { OutcomeSink } from "../../partition/answer.ts";
@@ -334,6 +334,6 @@ export class RequestRunner {
 /** The call without its trailing `REQUEST id`. Throws TrubaError BADVALUE for a malformed id. */
 function withoutRequestId(requestId: Buffer | undefined, call: Call): Call {
   if (requestId === undefined) return call;
-  checkRequestId(requestId);
+  checkWriteId(requestId);
   return new CallView(call, { nameIndex: 0, firstIndex: 1, end: call.count - 2 });
 }

@@ -5,7 +5,7 @@
 import { must } from "../../base/assert.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
-import { checkRequestId } from "../../machines/once/request-id.ts";
+import { checkWriteId } from "../../machines/once/request-id.ts";
 import { type ErrorOutcome, errorOutcome, outcomeOf } from "../../machines/outcome.ts";
 import { RecordOperation } from "../../machines/records/record-request.ts";
 import { tagOfRecordKey } from "../../slots/tags.ts";
@@ -81,7 +81,7 @@ export class Transactions implements TransactionControl {
       );
     if (this.requestId !== undefined)
       throw new TrubaError("ERR", "a group can have only one request id");
-    checkRequestId(bytesOf(call, 1));
+    checkWriteId(bytesOf(call, 1));
     this.#open.queueRequestId(call);
     this.#client.answer((reply) => reply.simple("QUEUED"));
   }
