@@ -114,7 +114,8 @@ export const slowUnitFiles = filesOf(`
   client/workflows/list client/workflows/map-limits client/workflows/map-views
   client/workflows/questions/ways client/workflows/random/random client/workflows/retry/retry
   client/workflows/retry/retry-maps client/workflows/spread client/workflows/task-stops
-  client/workflows/versions client/workflows/ways client/wrong-values cluster/failover
+  client/workflows/versions client/workflows/ways client/write-order-faults
+  client/wrong-values cluster/failover
   cluster/full-majority cluster/joining/joining cluster/joining/restore-meeting cluster/last-copy
   cluster/links/relay cluster/log-bound cluster/member-changes cluster/old-copy
   cluster/partial-failure cluster/spread cluster/stuck-replicas cluster/upgrade delivery/attempts

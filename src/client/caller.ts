@@ -1,15 +1,14 @@
 /**
  * Retries transient failures with back-off, for a limited time (P8). A write keeps one request id
  * over all attempts, so it takes effect once (P3). An unknown outcome is reported as unknown, even
- * if the last attempt failed with another error (P7).
+ * if the last attempt failed with another error (P7). The writes to one target are applied in the
+ * order of their calls (P11); see write-lines.ts.
  */
-import { offAbort, onAbort } from "../base/abort.ts";
 import { type Feature, supports } from "../base/feature-level.ts";
 import { present } from "../base/present.ts";
-import type { Clock } from "../base/time/clock.ts";
+import { type Clock, delayInTicks } from "../base/time/clock.ts";
 import { consoleLogger } from "../base/console-logger.ts";
 import { type ErrorCode, hasCode, TrubaError } from "../base/errors.ts";
-import { Fifo } from "../base/fifo.ts";
 import { limits } from "../base/limits.ts";
 import { type Logger, unfailingLogger } from "../base/logger.ts";
 import type { ProcessHold } from "../base/time/process-hold.ts";
@@ -33,9 +32,9 @@ import { type Change, changeAttempts } from "./documents/retried-change.ts";
 import { givenPair, givenRequest } from "./given-request.ts";
 import { Isolation } from "./isolation.ts";
 import { withLibraryAdvice } from "./library-advice.ts";
-import { withUpgradeAdvice } from "./older-server.ts";
+import { isMalformed, withUpgradeAdvice } from "./older-server.ts";
 import type { NamesOf } from "./options.ts";
-import { checkRequestId, repeatMaxMs, RequestIds } from "./request-ids.ts";
+import { checkRequestId, mayBeOrdered, orderedId, repeatMaxMs, RequestIds } from "./request-ids.ts";
 import { PushBatches } from "./queues/push-batches.ts";
 import { PushLimits } from "./queues/push-limits.ts";
 import { type SqlTransaction, noInbox } from "../protocol/insertion.ts";
@@ -52,6 +51,9 @@ import {
   unknownOutcome,
 } from "./unknown-outcome.ts";
 import { RunIds } from "./workflows/run-ids.ts";
+import { WriteLines } from "./write-lines.ts";
+import { documentTarget, noTargets, type Target, targetsOf } from "./write-targets.ts";
+import { type PendingWrite, WriteTurns } from "./write-turns.ts";
 
 /** Options that limit one call. */
 export interface CallLimits {
@@ -69,8 +71,14 @@ export interface WriteOptions extends CallLimits {
   readonly requestId?: string | undefined;
 }
 
+/** Options of a write within {@link Caller.inTurn}. */
+export interface TurnOptions extends WriteOptions {
+  /** The write has waited for the earlier calls, and must not wait for the later ones. */
+  readonly hasTurn?: boolean | undefined;
+}
+
 /** Options of the library's own calls. */
-interface OwnCallOptions extends WriteOptions {
+interface OwnCallOptions extends TurnOptions {
   readonly fullWait?: FullNodeWait | undefined;
   readonly hasRandomId?: boolean;
   /** How long a write is retried beyond the client's `timeout`. */
@@ -81,8 +89,11 @@ interface OwnCallOptions extends WriteOptions {
 
 /** The request id of a write, and when its first attempt was sent. */
 interface WriteId {
-  requestId: string | undefined;
-  /** Its number in {@link RequestIds}, or 0. */
+  /** The id that the program has given. */
+  readonly given: string | undefined;
+  /** The library's id. Beside a given id, it only serves to keep the order. */
+  own: string | undefined;
+  /** The number of `own` in {@link RequestIds}, or 0. */
   number: number;
   readonly sentMs: number;
   readonly sentLogMs: number;
@@ -107,7 +118,7 @@ export const writeNames: NamesOf<WriteOptions> = { ...limitNames, requestId: tru
 export const listNames: NamesOf<ListOptions> = { after: true, count: true, ...limitNames };
 
 const noLimits: CallLimits = {};
-const noId: WriteId = { requestId: undefined, number: 0, sentMs: 0, sentLogMs: 0 };
+const noId: WriteId = { given: undefined, own: undefined, number: 0, sentMs: 0, sentLogMs: 0 };
 
 /** These are retryable, but waiting alone does not help, so the caller gets them immediately. */
 const leftToTheCaller: ReadonlySet<ErrorCode> = new Set([
@@ -120,22 +131,12 @@ const leftToTheCaller: ReadonlySet<ErrorCode> = new Set([
 /** How long a call is retried, and after which errors. */
 interface RetryBounds {
   readonly signal?: AbortSignal | undefined;
-  /** By the monotonic clock. */
+  /** By the monotonic clock. A write has its own, which may move. */
   readonly endMs: number;
+  readonly write?: PendingWrite;
   readonly mayTry: (error: unknown) => error is TrubaError;
   /** Whether an attempt of an earlier call may have taken effect. */
   readonly maybeDone?: boolean;
-}
-
-/** A write that waits for its turn. */
-interface WaitingWrite {
-  readonly sinceMs: number;
-  readonly writesCount: number;
-  /**
-   * Starts the write. Returns false if it was aborted, so that the next write can start instead.
-   */
-  begin(): boolean;
-  refuse(error: Error): void;
 }
 
 /** The clock, randomness and other dependencies of a client. */
@@ -171,9 +172,9 @@ export class Caller {
   readonly #keyedInInbox = new Set<string>();
   readonly #ids: RequestIds;
   readonly #backoff: Backoff;
-  /** Writes in flight. Further writes queue up, so a bulk load runs completely and in order. */
-  #writes = 0;
-  readonly #waiting = new Fifo<WaitingWrite>();
+  readonly #turns: WriteTurns;
+  /** The calls of {@link inTurn} that have not sent their writes yet. */
+  readonly #unready = new WriteLines();
   /** Keeps the process alive between attempts, when no connection does. */
   readonly #hold: ProcessHold | undefined;
   /** The writes of {@link trackResult} that are in flight. */
@@ -196,6 +197,7 @@ export class Caller {
     this.#hold = parts.hold;
     this.#pushLimits = new PushLimits(parts);
     this.#ids = new RequestIds(parts.random);
+    this.#turns = new WriteTurns(parts);
     this.#backoff = new Backoff(parts.random, limits.clientRetryMinMs, limits.clientRetryMaxMs);
   }
 
@@ -227,6 +229,74 @@ export class Caller {
     } catch (error) {
       return Promise.reject(error);
     }
+    if (this.#mayFollowUnready(limited) && isWrite(verb)) {
+      const targets = targetsOf({ verb, request } as AnyRequest);
+      if (this.#unready.hasAny(targets))
+        return this.inTurn(targets, undefined, limited, (_, turn) =>
+          this.#call(verb, request, turn),
+        );
+    }
+    return this.#call(verb, request, limited);
+  }
+
+  /** As {@link call}, for a request that an asynchronous schema may still be checking. */
+  callWhenReady<V extends Verb>(
+    verb: V,
+    names: Partial<RequestOf<V>>,
+    request: RequestOf<V> | Promise<RequestOf<V>>,
+    limited: OwnCallOptions,
+  ): Promise<ResponseOf<V>> {
+    if (!(request instanceof Promise)) return this.call(verb, request, limited);
+    const targets = targetsOf({ verb, request: names } as AnyRequest);
+    return this.inTurn(targets, request, limited, (ready, turn) => this.call(verb, ready, turn));
+  }
+
+  /**
+   * Keeps the place of a call whose write is not ready yet. `send` is called when `ready` has
+   * resolved and the earlier calls for these targets have been sent. It must make its write at
+   * once, with the options that it gets. Later writes to the targets wait until then.
+   */
+  async inTurn<Ready, Options extends TurnOptions, T>(
+    targets: readonly Target[],
+    ready: Ready | Promise<Ready>,
+    options: Options,
+    send: (ready: Ready, options: Options & TurnOptions) => T | Promise<T>,
+  ): Promise<T> {
+    const lined = this.#unready.join(targets);
+    try {
+      const value = await ready;
+      if (!lined.maySend) await lined.turn(options.signal);
+      return send(value, { ...options, hasTurn: true });
+    } finally {
+      lined.leave();
+    }
+  }
+
+  /** As {@link inTurn}, for a call that makes several requests. Later writes wait until it ends. */
+  async inLongTurn<Options extends TurnOptions, T>(
+    targets: readonly Target[],
+    options: Options,
+    run: (options: Options & TurnOptions) => Promise<T>,
+  ): Promise<T> {
+    if (options.hasTurn === true) return run(options);
+    const lined = this.#unready.join(targets);
+    try {
+      if (!lined.maySend) await lined.turn(options.signal);
+      return await run({ ...options, hasTurn: true });
+    } finally {
+      lined.leave();
+    }
+  }
+
+  #mayFollowUnready({ hasTurn }: TurnOptions): boolean {
+    return !this.#unready.isEmpty && hasTurn !== true;
+  }
+
+  #call<V extends Verb>(
+    verb: V,
+    request: RequestOf<V>,
+    limited: OwnCallOptions,
+  ): Promise<ResponseOf<V>> {
     // A request id or a signal governs the retries of one call, so that call is sent alone.
     if (verb === "queue.push" && (limited.requestId ?? limited.signal) === undefined) {
       const push = request as RequestOf<"queue.push">;
@@ -254,11 +324,17 @@ export class Caller {
     };
     // A run's id chooses its partition. For a session without a tag, the request id does.
     if (limited.hasRandomId === true || (row.traits.partition === "tag" && !("tag" in request)))
-      return this.#once(attempt, limited, waitMs, () => {
+      return this.#once(attempt, noTargets, limited, waitMs, () => {
         if ("id" in request) sent = { ...request, id: randomUuid(this.random) };
       });
-    if (takesRequestId(verb)) return this.#once(attempt, limited, waitMs);
-    if (row.kind === "read") return this.read(attempt, limited, waitMs);
+    if (takesRequestId(verb)) {
+      const targets = targetsOf({ verb, request } as AnyRequest, this.channel.isUnreliable);
+      return this.#once(attempt, targets, limited, waitMs);
+    }
+    if (row.kind === "read")
+      return "document" in request
+        ? this.#readDocument(request.document, attempt, limited)
+        : this.read(attempt, limited, waitMs);
     if ("requestId" in row.request) return this.#change({ verb, request } as Change, limited);
     return this.retried(attempt, limited, waitMs);
   }
@@ -277,6 +353,25 @@ export class Caller {
         });
       return this.#again(again, readError(error), { signal, endMs, mayTry: isTriedAgain });
     });
+  }
+
+  /** On a connection, a read sees the earlier changes. So it must not overtake those that wait. */
+  async #readDocument<T>(
+    name: string,
+    attempt: (options: CallOptions) => Promise<T>,
+    limited: CallLimits,
+  ): Promise<T> {
+    const { lines } = this.#turns;
+    const target = documentTarget(name);
+    if (this.channel.isUnreliable !== true && lines.isAdvancingAt(target)) {
+      const lined = lines.join([target]);
+      try {
+        await lined.turn(limited.signal);
+      } finally {
+        lined.leave();
+      }
+    }
+    return this.read(attempt, limited);
   }
 
   /** Makes attempts until one succeeds or `mayTry` rejects its error. Adds no request id. */
@@ -298,13 +393,27 @@ export class Caller {
     limited: OwnCallOptions = noLimits,
   ): Promise<readonly unknown[]> {
     const requests = given.map(givenPair);
+    if (this.#mayFollowUnready(limited)) {
+      const targets = requests.flatMap((asked) => targetsOf(asked));
+      if (this.#unready.hasAny(targets))
+        return this.inTurn(targets, requests, limited, (all, turn) => this.#sendAtomic(all, turn));
+    }
+    return await this.#sendAtomic(requests, limited);
+  }
+
+  #sendAtomic(requests: readonly AnyRequest[], limited: OwnCallOptions) {
     this.#pushBatches.flush();
-    const answer = this.#once((options) => this.channel.atomic(requests, options), limited);
-    return await withUpgradeAdvice(answer, this.channel, requests);
+    const targets = requests.flatMap((asked) => targetsOf(asked, this.channel.isUnreliable));
+    const answer = this.#once(
+      (options) => this.channel.atomic(requests, options),
+      targets,
+      limited,
+    );
+    return withUpgradeAdvice(answer, this.channel, requests);
   }
 
   /** As {@link atomic}, for one part of a `pushEach`, which has a span of its own kind. */
-  pushPart(pushes: readonly AnyRequest[], limited: WriteOptions): Promise<readonly unknown[]> {
+  pushPart(pushes: readonly AnyRequest[], limited: TurnOptions): Promise<readonly unknown[]> {
     return this.atomic(pushes, limited);
   }
 
@@ -348,19 +457,27 @@ export class Caller {
     limited: WriteOptions,
   ): Promise<ResponseOf<V>> {
     const { queue, key } = request;
-    if (key !== undefined && this.#keyedInInbox.has(queue))
+    if (key === undefined || !this.#keyedInInbox.has(queue))
+      return this.call(verb, request, limited);
+    return this.inLongTurn(targetsOf({ verb, request } as AnyRequest), limited, async (turn) => {
       await this.call("queue.task", { queue, key }, { signal: limited.signal }).catch(
         (error: unknown) => {
           // The write itself reports a missing task or queue.
           if (isTriedAgain(error)) throw error;
         },
       );
-    return this.call(verb, request, limited);
+      return this.call(verb, request, turn);
+    });
   }
 
-  /** Closes the channel. Calls that wait for their next attempt fail at once. */
-  close(): Promise<void> {
+  /**
+   * Closes the channel. Calls that wait for their next attempt fail at once. Writes that only wait
+   * for their turn get as long to be sent as those in flight get for their responses.
+   */
+  async close(): Promise<void> {
     this.#pushBatches.flush();
+    const isSending = (): boolean => !this.#unready.isEmpty || this.#turns.lines.isAdvancing;
+    if (isSending()) await delayInTicks(this.clock, limits.clientCloseWaitMs, isSending);
     this.#isClosed = true;
     this.stopWait.close();
     for (const wake of this.#wakers) wake();
@@ -379,72 +496,127 @@ export class Caller {
    */
   async #once<T>(
     attempt: (options: CallOptions) => Promise<T>,
-    { requestId, signal, extraMs = 0, writesCount = 1, fullWait }: OwnCallOptions,
+    targets: readonly Target[],
+    limited: OwnCallOptions,
     waitMs = 0,
     relocate?: () => void,
   ): Promise<T> {
+    const { requestId, signal, fullWait } = limited;
     if (requestId !== undefined) checkRequestId(requestId);
     signal?.throwIfAborted();
-    if (this.#writes < limits.clientWritesMaxCount) this.#writes += writesCount;
-    else await this.#turn(signal, writesCount);
     let maybeDone = fullWait?.idInDoubt !== undefined;
-    const id = fullWait?.idInDoubt ?? this.#newId(requestId);
-    if (fullWait !== undefined) fullWait.idInDoubt = undefined;
-    const endMs = this.#endMs(waitMs) + extraMs;
+    // An id in doubt is older than those of the writes before it, so later ones cannot rely on it.
+    const isAlone = this.channel.isUnreliable === true || maybeDone || !mayBeOrdered(requestId);
+    const write = this.#begin(targets, isAlone, limited, waitMs);
+    let id = noId;
+    let hasSucceeded = false;
     try {
-      if (maybeDone && !this.#isKnown(id)) throw idTooOld();
-      return this.#answered(await attempt({ requestId: id.requestId, signal }));
-    } catch (error) {
-      let lacksQuorum = false;
-      const mayTry = (last: unknown): last is TrubaError => {
-        maybeDone ||= last instanceof TrubaError && last.code === "UNKNOWNOUTCOME";
-        lacksQuorum = last instanceof TrubaError && last.code === "NOQUORUM";
-        // The first refusal makes the channel ask whether its node is ready.
-        if (lacksQuorum && last !== error && this.#crowdsOutOthers) return false;
-        return isTriedAgain(last) && !(maybeDone && !this.#isKnown(id));
-      };
-      const again = (): Promise<T> => {
-        // Over HTTP, a browser or proxy may have sent the write more than once.
-        const hadNoEffect = lacksQuorum && !maybeDone && this.channel.isUnreliable !== true;
-        if (relocate !== undefined && id.number > 0 && hadNoEffect) {
-          this.#settle(id);
-          id.requestId = this.#ids.next();
-          id.number = this.#ids.last;
-          relocate();
-        }
-        const untilMs = Math.min(endMs, this.#endMs(waitMs));
-        return attempt({ requestId: id.requestId, signal, untilMs });
-      };
+      const hasWaited = !this.#turns.maybeAdmit(write);
+      if (hasWaited) await this.#turns.wait(write);
+      id = fullWait?.idInDoubt ?? this.#newId(requestId, write);
+      if (fullWait !== undefined) fullWait.idInDoubt = undefined;
+      let sentId = this.#depart(write, id);
+      let response: T;
       try {
-        const bounds = { signal, endMs, mayTry, maybeDone };
-        return this.#answered(await this.#again(again, error, bounds));
-      } catch (last) {
-        if (this.clock.monotonicMs() >= endMs) this.#refuseOverdue();
-        if (fullWait && hasCode(last, "UNKNOWNOUTCOME") && isNodeFull(last))
-          fullWait.idInDoubt = id;
-        throw requestId !== undefined && this.#isKnown(id) ? repeatable(last) : last;
+        if (maybeDone && !this.#isKnown(id)) throw idTooOld();
+        const untilMs = hasWaited ? this.#attemptEndMs(write, waitMs) : undefined;
+        response = await attempt({ requestId: sentId, signal, untilMs });
+      } catch (error) {
+        let lacksQuorum = false;
+        const mayTry = (last: unknown): last is TrubaError => {
+          maybeDone ||= last instanceof TrubaError && last.code === "UNKNOWNOUTCOME";
+          lacksQuorum = last instanceof TrubaError && last.code === "NOQUORUM";
+          // The first refusal makes the channel ask whether its node is ready.
+          if (lacksQuorum && last !== error && this.#turns.crowdsOutOthers) return false;
+          if (sentId === undefined && write.lined.isOvertaken) return false;
+          const mayPass = isTriedAgain(last) || this.#isOrderUnknown(last, sentId);
+          return mayPass && !(maybeDone && !this.#isKnown(id));
+        };
+        const again = (): Promise<T> => {
+          // Over HTTP, a browser or proxy may have sent the write more than once.
+          const hadNoEffect = lacksQuorum && !maybeDone && this.channel.isUnreliable !== true;
+          if (relocate !== undefined && id.number > 0 && hadNoEffect) {
+            this.#settle(id);
+            id.own = this.#ids.next();
+            id.number = this.#ids.last;
+            relocate();
+          }
+          sentId = this.#depart(write, id);
+          return attempt({ requestId: sentId, signal, untilMs: this.#attemptEndMs(write, waitMs) });
+        };
+        const bounds = { signal, endMs: write.endMs, write, mayTry, maybeDone };
+        response = await this.#again(again, error, bounds);
       }
+      hasSucceeded = true;
+      this.stopWait.answered();
+      return response;
+    } catch (error) {
+      if (fullWait && hasCode(error, "UNKNOWNOUTCOME") && isNodeFull(error))
+        fullWait.idInDoubt = id;
+      throw requestId !== undefined && this.#isKnown(id) ? repeatable(error) : error;
     } finally {
       if (fullWait?.idInDoubt !== id) this.#settle(id);
-      this.#leave(writesCount);
+      this.#turns.end(write, hasSucceeded);
     }
   }
 
-  #newId(given: string | undefined): WriteId {
-    if (given === undefined && this.channel.isLossless === true) return noId;
+  /** With `isAlone`, the write waits for the earlier ones to end, and later ones wait for it. */
+  #begin(
+    targets: readonly Target[],
+    isAlone: boolean,
+    { signal, extraMs = 0, writesCount = 1 }: OwnCallOptions,
+    waitMs = 0,
+  ): PendingWrite {
+    const lined = this.#turns.lines.join(targets, isAlone ? 0 : limits.earlierWritesMaxCount);
+    const maxMs = this.#timeoutMs + waitMs + extraMs;
+    const endMs = this.clock.monotonicMs() + maxMs;
+    return { lined, signal, writesCount, maxMs, endMs, isCounted: false };
+  }
+
+  #attemptEndMs({ endMs }: PendingWrite, waitMs: number): number {
+    return Math.min(endMs, this.#endMs(waitMs));
+  }
+
+  /**
+   * A node that loses no responses refuses no write for a moment either, unless that has an id. So
+   * there a write needs the library's id only to follow one that has it.
+   */
+  #newId(given: string | undefined, { lined }: PendingWrite): WriteId {
+    const isOrdered = lined.isPipelined && this.supports("writeOrder");
+    const hasOwn =
+      given === undefined
+        ? this.channel.isLossless !== true || (isOrdered && lined.earlierNumbers().length > 0)
+        : isOrdered;
+    if (given === undefined && !hasOwn) return noId;
     return {
-      requestId: given ?? this.#ids.next(),
-      number: given === undefined ? this.#ids.last : 0,
+      given,
+      own: hasOwn ? this.#ids.next() : undefined,
+      number: hasOwn ? this.#ids.last : 0,
       sentMs: this.clock.wallMs(),
       sentLogMs: this.channel.serverNowMs(),
     };
   }
 
+  /** Records that an attempt begins, and returns its request id. */
+  #depart({ lined }: PendingWrite, id: WriteId): string | undefined {
+    lined.number = id.number;
+    lined.sent();
+    if (id.own === undefined || !lined.isPipelined || !this.supports("writeOrder"))
+      return id.given ?? id.own;
+    return orderedId(id.own, lined.earlierNumbers(), id.given);
+  }
+
+  /** Whether the node has returned with an older version or older data, and rejects ordered ids. */
+  #isOrderUnknown(error: unknown, sentId: string | undefined): boolean {
+    if (this.supports("writeOrder") || sentId?.includes(" ") !== true) return false;
+    return isMalformed(error) || hasCode(error, "NOTSUPPORTED");
+  }
+
   /** Whether the node would recognize a repeat of this write. */
-  #isKnown({ requestId, sentMs, sentLogMs }: WriteId): boolean {
+  #isKnown({ given, own, sentMs, sentLogMs }: WriteId): boolean {
     // A node of version 0.3.0 expires ids by log time, which jumps if its clock is set forward.
     return (
-      requestId !== undefined &&
+      (given ?? own) !== undefined &&
       this.clock.wallMs() - sentMs <= repeatMaxMs &&
       this.channel.serverNowMs() - sentLogMs <= repeatMaxMs
     );
@@ -454,97 +626,54 @@ export class Caller {
     if (number > 0) this.#ids.settle(number);
   }
 
-  #answered<T>(response: T): T {
-    this.stopWait.answered();
-    return response;
-  }
-
   /**
    * As {@link #once}, for a document change, whose id is stored in the history. So the library adds
    * one only where responses get lost in ordinary use.
+   *
+   * A node does not check the order of changes. So a change with an id, which is resent after a
+   * lost response, is sent alone. Others are retried only if no later change has been accepted.
    */
   async #change({ verb, request }: Change, limited: CallLimits): Promise<Accepted> {
     const { channel, clock } = this;
+    const { signal } = limited;
     if (request.requestId !== undefined) checkRequestId(request.requestId);
-    const attempt = (options: CallOptions) => channel.call(verb, request, options);
-    if (request.dryRun === true) return this.read(attempt, limited);
-    limited.signal?.throwIfAborted();
-    if (this.#writes < limits.clientWritesMaxCount) this.#writes++;
-    else await this.#turn(limited.signal);
+    let attempt = (options: CallOptions) => channel.call(verb, request, options);
+    if (request.dryRun === true) return this.#readDocument(request.document, attempt, limited);
+    signal?.throwIfAborted();
     const needsId = channel.expectsRestarts ?? (verb === "doc.patch" && channel.isUnreliable);
-    const addsId = request.requestId === undefined && needsId === true;
-    const requestId = addsId ? this.#ids.next() : request.requestId;
-    const number = this.#ids.last;
-    const endMs = this.#endMs(0);
+    const hasId = request.requestId !== undefined || needsId === true;
+    const isAlone = hasId || channel.isUnreliable === true;
+    const write = this.#begin([documentTarget(request.document)], isAlone, limited);
+    let number = 0;
+    let hasSucceeded = false;
     try {
-      if (requestId === undefined) return await this.retried(attempt, limited, 0, isRefusal);
-      const parts = { channel, clock, verb, change: { ...request, requestId }, isRefusal };
-      return await this.retried(changeAttempts(parts), limited);
-    } catch (error) {
-      if (this.clock.monotonicMs() >= endMs) this.#refuseOverdue();
-      throw error;
+      if (!this.#turns.maybeAdmit(write)) await this.#turns.wait(write);
+      if (hasId) {
+        const requestId = request.requestId ?? this.#ids.next();
+        if (request.requestId === undefined) number = this.#ids.last;
+        const change = { ...request, requestId };
+        attempt = changeAttempts({ channel, clock, verb, change, isRefusal });
+      }
+      const send = (): Promise<Accepted> => {
+        write.lined.sent();
+        return attempt({ signal, untilMs: write.endMs });
+      };
+      const mayTry = (error: unknown): error is TrubaError =>
+        hasId ? isTriedAgain(error) : isRefusal(error) && !write.lined.isOvertaken;
+      const accepted = await send().catch((error: unknown) =>
+        this.#again(send, error, { signal, endMs: write.endMs, write, mayTry }),
+      );
+      hasSucceeded = true;
+      return accepted;
     } finally {
-      if (addsId) this.#ids.settle(number);
-      this.#leave();
-    }
-  }
-
-  /** Retries for a partition without a majority must leave capacity for the other partitions. */
-  get #crowdsOutOthers(): boolean {
-    return this.channel.isNodeReady === true && this.#writes > limits.clientWritesMaxCount / 2;
-  }
-
-  /** Resolves when a write may begin. Rejects with the signal's reason as soon as it aborts. */
-  #turn(signal: AbortSignal | undefined, writesCount = 1): Promise<void> {
-    return new Promise((resolve, reject) => {
-      const stop = (): void => reject(signal?.reason as Error);
-      onAbort(signal, stop);
-      this.#waiting.push({
-        sinceMs: this.clock.monotonicMs(),
-        writesCount,
-        begin: () => {
-          offAbort(signal, stop);
-          resolve();
-          return signal?.aborted !== true;
-        },
-        refuse: (error) => {
-          offAbort(signal, stop);
-          reject(error);
-        },
-      });
-    });
-  }
-
-  /**
-   * After a write timed out, rejects the writes that have been queued for over half the timeout,
-   * since they would time out too.
-   */
-  #refuseOverdue(): void {
-    const beforeMs = this.clock.monotonicMs() - this.#timeoutMs / 2;
-    const text = `not sent: earlier writes got no response within ${this.#timeoutMs} ms`;
-    let cause: string | undefined;
-    for (;;) {
-      const next = this.#waiting.first;
-      if (next === undefined || next.sinceMs > beforeMs) return;
-      this.#waiting.shift();
-      cause ??= this.channel.explainSilence?.() ?? "";
-      next.refuse(new TrubaError("NOCONNECTION", text + cause));
+      if (number > 0) this.#ids.settle(number);
+      this.#turns.end(write, hasSucceeded);
     }
   }
 
   /** The deadline of a call that begins now and may block for `waitMs`. */
   #endMs(waitMs: number): number {
     return this.clock.monotonicMs() + this.#timeoutMs + waitMs;
-  }
-
-  /** Lets the oldest queued writes start in place of finished ones. */
-  #leave(writesCount = 1): void {
-    this.#writes -= writesCount;
-    while (this.#writes < limits.clientWritesMaxCount) {
-      const next = this.#waiting.shift();
-      if (next === undefined) return;
-      if (next.begin()) this.#writes += next.writesCount;
-    }
   }
 
   /**
@@ -604,23 +733,27 @@ export class Caller {
   async #again<T>(
     attempt: () => Promise<T>,
     first: unknown,
-    { signal, endMs, mayTry, maybeDone = false }: RetryBounds,
+    { signal, endMs, write, mayTry, maybeDone = false }: RetryBounds,
   ): Promise<T> {
     let last = first;
     for (let attempts = 1; ; attempts++) {
       maybeDone ||= last instanceof TrubaError && last.code === "UNKNOWNOUTCOME";
       // The errors of a node in this process have passed no decoder.
       if (last instanceof TrubaError) last.message = withLibraryAdvice(last.code, last.message);
+      if (write && (isTriedAgain(last) || mayTry(last))) write.lined.failed(last, write.endMs);
       if (!mayTry(last))
         throw withCallerStack(
           maybeDone && leavesOutcomeUnknown(last) ? unknownOutcome(last) : last,
         );
-      const waitMs = this.waitMs(attempts, last);
-      if (this.clock.monotonicMs() + waitMs >= endMs)
+      // Only the first write of a line backs off. The others wait for it.
+      const backsOff = write?.lined.hasFollowed !== true;
+      const waitMs = backsOff ? this.waitMs(attempts, last) : 0;
+      if (this.clock.monotonicMs() + waitMs >= (write?.endMs ?? endMs))
         throw withCallerStack(maybeDone ? unknownOutcome(last) : last);
       this.#hold?.acquire();
       try {
-        if (!this.#isClosed) await pause(this.clock, waitMs, signal, this.#wakers);
+        if (backsOff && !this.#isClosed) await pause(this.clock, waitMs, signal, this.#wakers);
+        if (write && !this.#turns.maybeAdmit(write)) await this.#turns.wait(write);
         if (this.#isClosed) throw channelClosed();
         // The machine may have slept meanwhile.
         if (mayTry(last)) return await attempt();
@@ -687,6 +820,10 @@ const openOutcomes: ReadonlySet<ErrorCode> = new Set(["UNKNOWNOUTCOME", "STOPPED
 /** Whether this attempt had no effect and a retry may succeed. */
 function isRefusal(error: unknown): error is TrubaError {
   return isTriedAgain(error) && !openOutcomes.has(error.code);
+}
+
+function isWrite(verb: Verb): boolean {
+  return takesRequestId(verb) || verb === "doc.put" || verb === "doc.patch";
 }
 
 /** Whether a verb is a write that needs a request id. A check is safe to repeat without one. */

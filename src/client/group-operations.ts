@@ -40,6 +40,7 @@ import {
   startRequest,
 } from "./sessions/sessions.ts";
 import { itemRequests, type PushItem } from "./queues/push-items.ts";
+import { whenReady } from "./values.ts";
 
 /** The result of an operation in a group, available once `db.atomic` has resolved. */
 export class Later<T> {
@@ -99,7 +100,7 @@ export class GroupQueue<In> {
   push(value: In, options?: TaskOptions): Later<Pushed> {
     const given = pushOptionsOf(value, options, taskNames, "push in a group");
     const { name, values } = this.#definition;
-    const request = withBytes(values.encode(value), (bytes) => pushRequest(name, bytes, given));
+    const request = whenReady(values.encode(value), (bytes) => pushRequest(name, bytes, given));
     return this.#record({ verb: "queue.push", request, key: this.#key });
   }
 
@@ -164,7 +165,7 @@ export class GroupRecords<In> {
   set(key: string, value: In, options?: SetOptions): Later<{ readonly version: number }> {
     const given = optionsOf(options, conditionNames, "set in a group");
     const encoded = this.#definition.values.encode(value);
-    const request = withBytes(encoded, (bytes) => setRequest(key, bytes, given));
+    const request = whenReady(encoded, (bytes) => setRequest(key, bytes, given));
     return this.#record({ verb: "record.set", request, key: recordKey(key) });
   }
 
@@ -346,7 +347,7 @@ export class GroupSession<In, Out = In> {
     this.#record({
       ...owned,
       verb,
-      request: withBytes(encoded, (data) => ({ ...owned.request, data })),
+      request: whenReady(encoded, (data) => ({ ...owned.request, data })),
       done: async (response) => {
         held.answered(response);
         const decoded = await values.decode(await encoded);
@@ -389,9 +390,5 @@ function recordKey(key: string): { text: string; of: string } {
 type PendingBytes = Uint8Array | Promise<Uint8Array>;
 
 function withData<T>(request: T, encoded: PendingBytes | undefined): T | Promise<T> {
-  return encoded === undefined ? request : withBytes(encoded, (data) => ({ ...request, data }));
-}
-
-function withBytes<T>(bytes: PendingBytes, make: (bytes: Uint8Array) => T): T | Promise<T> {
-  return bytes instanceof Promise ? bytes.then(make) : make(bytes);
+  return encoded === undefined ? request : whenReady(encoded, (data) => ({ ...request, data }));
 }

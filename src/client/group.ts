@@ -6,7 +6,7 @@
 import { assert } from "../base/assert.ts";
 import { type ErrorCode, hasCode, TrubaError } from "../base/errors.ts";
 import { guardMethods } from "../base/surplus-arguments.ts";
-import { slotOf } from "../slots/slots.ts";
+import { slotOf, slotOfName } from "../slots/slots.ts";
 import type { AnyRequest, RequestOf, ResponseOf, Verb } from "../protocol/verbs/requests.ts";
 import type { Caller, FullNodeWait, WriteOptions } from "./caller.ts";
 import type { GroupRefusal } from "../protocol/channel.ts";
@@ -44,6 +44,8 @@ import type {
   WorkflowTypes,
 } from "./workflows/definition.ts";
 import { GroupWorkflows } from "./workflows/group-workflows.ts";
+import { whenAllReady, whenReady } from "./values.ts";
+import { isOrdered } from "./write-targets.ts";
 
 /** Makes an `atomic` callback that returns a promise a type error, with a message that says why. */
 export type Synchronous<T> = [T] extends [never]
@@ -68,7 +70,7 @@ export class Group {
   }
 
   /** For `ctx.atomic`, which sends the recorded operations together with its own. */
-  static requestsOf(group: Group): Promise<AnyRequest[]> {
+  static async requestsOf(group: Group): Promise<AnyRequest[]> {
     return group.#requests();
   }
 
@@ -233,13 +235,12 @@ export class Group {
     return later;
   };
 
-  #requests(): Promise<AnyRequest[]> {
+  #requests(): AnyRequest[] | Promise<AnyRequest[]> {
     this.#open = false;
-    const requests = this.#recorded.map(async ({ verb, request }) => ({
-      verb,
-      request: await request,
-    }));
-    return Promise.all(requests) as Promise<AnyRequest[]>;
+    const requests = this.#recorded.map(({ verb, request }) =>
+      whenReady(request, (ready) => ({ verb, request: ready }) as AnyRequest),
+    );
+    return whenAllReady(requests);
   }
 
   async #commit(caller: Caller, options: WriteOptions): Promise<void> {
@@ -248,13 +249,18 @@ export class Group {
     if (recorded.length === 0) return;
     let responses: readonly unknown[];
     try {
-      const requests = await this.#requests();
+      const requests = this.#requests();
       const onFull = (error: unknown, tries: number): void => {
         if (recorded.every((one) => one.onFull === undefined)) throw error;
         for (const one of recorded) one.onFull?.(error, tries);
       };
-      const write = (fullWait: FullNodeWait) => caller.atomic(requests, { ...options, fullWait });
-      responses = await caller.whileFull(write, onFull, options);
+      const send = (ready: readonly AnyRequest[], turn: WriteOptions) => {
+        const write = (fullWait: FullNodeWait) => caller.atomic(ready, { ...turn, fullWait });
+        return caller.whileFull(write, onFull, options);
+      };
+      responses = await (requests instanceof Promise
+        ? caller.inTurn(slotsOf(recorded), requests, options, send)
+        : send(requests, options));
     } catch (error) {
       this.#undo(error as Error);
       throw withKeys(error, recorded);
@@ -272,6 +278,11 @@ export class Group {
     for (const [i, one] of this.#recorded.entries())
       one.undone?.(i === refusal?.index ? (refusal.code as ErrorCode) : undefined, error);
   }
+}
+
+/** The targets of operations whose requests are not ready yet. */
+function slotsOf(recorded: readonly RecordedOperation[]): number[] {
+  return recorded.flatMap(({ verb, key }) => (key && isOrdered(verb) ? slotOfName(key.text) : []));
 }
 
 /** Throws TrubaError LEASELOST unless the task is held. */

@@ -13,7 +13,7 @@ import {
 import type { RecordDefinition } from "./definitions.ts";
 import { type Duration, optionalMs } from "./duration.ts";
 import { nameGiven, type NamesOf, optionsOf } from "./options.ts";
-import { pooledBytes, readable, type ReadableValue } from "./values.ts";
+import { pooledBytes, readable, type ReadableValue, whenReady } from "./values.ts";
 
 /** Conditions and expiry of a `set`; at most one condition. */
 export interface SetOptions {
@@ -84,12 +84,10 @@ export class Records<In, Out = In> {
    */
   async set(key: string, value: In, options?: SetOptions & WriteOptions): Promise<SetResult> {
     const given = optionsOf(options, setNames, "set");
-    const request = setRequest(
-      key,
-      await this.#definition.values.encode(value, pooledBytes),
-      given,
-    );
-    const response = await this.#caller.call("record.set", request, given);
+    const name = nameGiven(key, "the key of a record");
+    const encoded = this.#definition.values.encode(value, pooledBytes);
+    const request = whenReady(encoded, (bytes) => setRequest(name, bytes, given));
+    const response = await this.#caller.callWhenReady("record.set", { key: name }, request, given);
     throwUnlessDone(key, response);
     return { created: response.status === "created", version: response.version };
   }

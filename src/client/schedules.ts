@@ -142,20 +142,27 @@ export class Schedules<In, Out = In> {
       keepDead: _dead,
       ...settings
     } = given;
-    const request = {
+    const fields = {
       ...settings,
       ...profileFields(given),
       ...this.#named(name),
       ...(at === undefined ? {} : { atMs: momentMs(at, "at") }),
       ...present({ everyMs: optionalMs(every, "every") }),
-      payload: await this.#values.encode(value),
     };
     const define = () =>
       this.#defining && defineWhereAvailable(this.#caller, this.#defining, { signal });
-    const refusal = await define();
-    const { created } = await this.#caller.call("schedule.create", request, given);
+    const ready = Promise.resolve(this.#values.encode(value)).then(async (payload) => ({
+      request: { ...fields, payload },
+      refusal: await define(),
+    }));
+    const { created } = await this.#caller.callWhenReady(
+      "schedule.create",
+      this.#named(name),
+      ready.then(({ request }) => request),
+      given,
+    );
     // Only the schedule's partition needs the definition, and it may have just become available.
-    if (refusal !== undefined) await define();
+    if ((await ready).refusal !== undefined) await define();
     return created;
   }
 

@@ -153,6 +153,28 @@ export async function withValue<Facts extends object, Name extends string, Value
   return withField(facts, name, await attempted(decode));
 }
 
+/** Like `then`, but at once if `value` is not a promise: a needless wait lets later calls go first. */
+export function whenReady<Value, T>(
+  value: Value | Promise<Value>,
+  make: (value: Value) => T,
+): T | Promise<T> {
+  return value instanceof Promise ? value.then(make) : make(value);
+}
+
+/** Like `Promise.all`, but returns no promise if no item is one. */
+export function whenAllReady<Item>(items: (Item | Promise<Item>)[]): Item[] | Promise<Item[]> {
+  return items.some((item) => item instanceof Promise) ? awaitEach(items) : (items as Item[]);
+}
+
+/** The first item that fails decides the error. An item that is ready needs no promise. */
+async function awaitEach<Item>(items: (Item | Promise<Item>)[]): Promise<Item[]> {
+  // Nobody awaits the items after one that fails.
+  for (const item of items) if (item instanceof Promise) item.catch(() => {});
+  const ready: Item[] = [];
+  for (const item of items) ready.push(item instanceof Promise ? await item : item);
+  return ready;
+}
+
 const throws = (error: unknown) => (): never => {
   throw error;
 };

@@ -4,7 +4,7 @@ import type { Json } from "../../base/json.ts";
 import type { Caller } from "../caller.ts";
 import type { Running } from "../feed-reader.ts";
 import { jsonText } from "../json-value.ts";
-import { SchemaValues } from "../values.ts";
+import { SchemaValues, whenReady } from "../values.ts";
 
 /** Converts a document's values according to its schema. */
 export interface DocumentValues<In, Out> {
@@ -28,9 +28,7 @@ export function schemaValues<In, Out>(
   const values = new SchemaValues(schema, `document "${name}"`);
   const toText = new TextDecoder();
   return {
-    async textOf(value) {
-      return toText.decode(await values.encode(value));
-    },
+    textOf: (value) => whenReady(values.encode(value), (bytes) => toText.decode(bytes)),
     check: (value) => values.check(value),
   };
 }

@@ -22,6 +22,7 @@ import {
   subscribeNames,
 } from "./document-subscription.ts";
 import type { DocumentParts } from "./document-values.ts";
+import { whenReady } from "../values.ts";
 import { jsonText } from "../json-value.ts";
 import { withoutLibraryIds } from "./retried-change.ts";
 import { type NamesOf, optionsOf } from "../options.ts";
@@ -164,10 +165,10 @@ export class SharedDocument<In, Out = In> {
    */
   async put(value: In, options?: DocumentChangeOptions & CallLimits): Promise<Accepted> {
     const given = optionsOf(options, changeNames, "put");
-    const text = await this.#parts.values.textOf(value);
-    const request = { document: this.name, value: text, ...conditions(given) };
-    const { caller } = this.#parts;
-    return this.#until(await caller.call("doc.put", request, given), given);
+    const { caller, values } = this.#parts;
+    const fields = { document: this.name, ...conditions(given) };
+    const request = whenReady(values.textOf(value), (text) => ({ ...fields, value: text }));
+    return this.#until(await caller.callWhenReady("doc.put", fields, request, given), given);
   }
 
   /**

@@ -1,11 +1,12 @@
 /**
  * Pushes a list of any length as atomic groups. Each is sent after the one before it has succeeded,
- * so the stored items are always the first ones.
+ * so the stored items are always the first ones. Later writes to the queue wait for the last part.
  */
 import { type ErrorCode, TrubaError, errorText } from "../../base/errors.ts";
 import { partsOf } from "../../protocol/push-parts.ts";
 import { canonicalRequestId } from "../../protocol/request-id-spelling.ts";
-import type { Caller, WriteOptions } from "../caller.ts";
+import { slotOfName } from "../../slots/slots.ts";
+import type { Caller, TurnOptions, WriteOptions } from "../caller.ts";
 import { refusalOf } from "../group.ts";
 import { notSupported } from "../older-server.ts";
 import { PushEachError } from "./push-each-error.ts";
@@ -16,12 +17,30 @@ import type { Pushed } from "../../protocol/results/queue-results.ts";
 const unknownCodes: ReadonlySet<ErrorCode> = new Set(["UNKNOWNOUTCOME", "STOPPED", "BADANSWER"]);
 
 /** Rejects with PushEachError, or with the signal's reason if nothing has been sent. */
-export async function pushInParts(
+export function pushInParts(
   caller: Caller,
-  { queue, requests }: { readonly queue: string; readonly requests: readonly PushRequest[] },
-  { requestId, signal }: WriteOptions,
+  { queue, requests }: { queue: string; requests: PushRequest[] | Promise<PushRequest[]> },
+  options: WriteOptions,
 ): Promise<Pushed[]> {
-  const parts = partsOf(requests);
+  const targets = [slotOfName(queue)];
+  if (requests instanceof Promise) {
+    // It is awaited only in the call's turn.
+    requests.catch(() => {});
+    return caller.inLongTurn(targets, options, async (turn) =>
+      pushParts(caller, { queue, parts: partsOf(await requests) }, turn),
+    );
+  }
+  const list = { queue, parts: partsOf(requests) };
+  if (list.parts.length === 1 && caller.supports("pushEach"))
+    return pushParts(caller, list, options);
+  return caller.inLongTurn(targets, options, (turn) => pushParts(caller, list, turn));
+}
+
+async function pushParts(
+  caller: Caller,
+  { queue, parts }: { readonly queue: string; readonly parts: readonly (readonly PushRequest[])[] },
+  { requestId, signal, hasTurn }: TurnOptions,
+): Promise<Pushed[]> {
   // A client that is still connecting knows the feature level only after a response.
   if (parts.length > 1 || !caller.supports("pushEach")) {
     const settings = await caller
@@ -32,13 +51,13 @@ export async function pushInParts(
           : error;
       });
     if (!caller.supports("pushEach")) throw notSupported("pushEach", "pushEach");
-    checkItems(requests, settings, caller.clock.wallMs());
+    checkItems(parts.flat(), settings, caller.clock.wallMs());
   }
   signal?.throwIfAborted();
   const pushed: Pushed[] = [];
   for (const [index, part] of parts.entries()) {
     const group = part.map((request) => ({ verb: "queue.push", request }) as const);
-    const options = { requestId: partId(requestId, index), signal };
+    const options = { requestId: partId(requestId, index), signal, hasTurn };
     try {
       pushed.push(...((await caller.pushPart(group, options)) as Pushed[]));
     } catch (error) {

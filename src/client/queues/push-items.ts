@@ -7,7 +7,7 @@ import { counterparts, itemCounterparts } from "../counterparts.ts";
 import type { QueueDefinition } from "../definitions.ts";
 import { givenRequest } from "../given-request.ts";
 import { type NamesOf, optionsOf } from "../options.ts";
-import { pooledBytes } from "../values.ts";
+import { pooledBytes, whenReady } from "../values.ts";
 import { failAt } from "./push-each-error.ts";
 import { pushRequest, taskNames, type TaskOptions } from "./queue-options.ts";
 
@@ -47,17 +47,6 @@ export function itemRequests<In>(
   });
 }
 
-export function areEncoded<Item>(items: (Item | Promise<Item>)[]): items is Item[] {
-  return !items.some((item) => item instanceof Promise);
-}
-
-/** Like `Promise.all`, without a promise for each item that is ready. */
-export async function whenEncoded<Item>(items: (Item | Promise<Item>)[]): Promise<Item[]> {
-  const encoded: Item[] = [];
-  for (const item of items) encoded.push(item instanceof Promise ? await item : item);
-  return encoded;
-}
-
 function requestOf<In>(
   { name, values }: Target<In>,
   item: PushItem<In>,
@@ -78,6 +67,5 @@ function requestOf<In>(
     checkPush(request);
     return request;
   };
-  const encoded = values.encode(item.value, pooledBytes);
-  return encoded instanceof Promise ? encoded.then(withPayload) : withPayload(encoded);
+  return whenReady(values.encode(item.value, pooledBytes), withPayload);
 }

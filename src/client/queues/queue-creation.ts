@@ -1,7 +1,8 @@
 /** Creates a queue, or brings an existing one up to its definition. */
 import { hasCode, TrubaError } from "../../base/errors.ts";
 import type { RequestOf } from "../../protocol/verbs/requests.ts";
-import type { Caller } from "../caller.ts";
+import { slotOfName } from "../../slots/slots.ts";
+import type { Caller, TurnOptions } from "../caller.ts";
 import { warnOfIgnoredSettings } from "../definition-hints.ts";
 import { notSupported } from "../older-server.ts";
 import type { CreateOptions } from "./queue-options.ts";
@@ -10,12 +11,24 @@ import { restoredDefaults } from "./queue-policies.ts";
 type Defined = RequestOf<"queue.alter">;
 
 /** Returns whether the queue was created. */
-export async function createQueue(
+export function createQueue(
   caller: Caller,
   defined: Defined,
   options: CreateOptions,
 ): Promise<boolean> {
-  const { ifAbsent = true, alter = false, signal } = options;
+  if (options.alter !== true) return create(caller, defined, options);
+  // Later writes must not come between the create and the alter.
+  return caller.inLongTurn([slotOfName(defined.queue)], options, (turn) =>
+    create(caller, defined, turn),
+  );
+}
+
+async function create(
+  caller: Caller,
+  defined: Defined,
+  options: CreateOptions & TurnOptions,
+): Promise<boolean> {
+  const { ifAbsent = true, alter = false, signal, hasTurn } = options;
   try {
     const { created } = await caller.call("queue.create", { ...defined, ifAbsent }, options);
     if (created) return true;
@@ -27,7 +40,8 @@ export async function createQueue(
   }
   // The queue may have more priorities than the definition, and keeps them.
   const { implementation: _, order: __, priorityMin: ___, priorityMax: ____, ...own } = defined;
-  if (alter) await caller.call("queue.alter", { ...restoredDefaults(caller), ...own }, { signal });
+  if (alter)
+    await caller.call("queue.alter", { ...restoredDefaults(caller), ...own }, { signal, hasTurn });
   else await compareSettings(caller, own, options);
   return false;
 }
@@ -48,14 +62,14 @@ async function compareSettings(
 async function addPriorities(
   caller: Caller,
   defined: Defined,
-  { signal }: CreateOptions,
+  { signal, hasTurn }: TurnOptions,
 ): Promise<void> {
   if (!caller.supports("gainedPriorities")) {
     const subject = `queue "${defined.queue}" already exists with another type, order or priority range, and adding priorities`;
     throw new TrubaError("QUEUEEXISTS", notSupported("gainedPriorities", subject).message);
   }
   const request = { order: "lowest", ...restoredDefaults(caller), ...defined } as const;
-  await caller.call("queue.alter", request, { signal }).catch((cause: unknown) => {
+  await caller.call("queue.alter", request, { signal, hasTurn }).catch((cause: unknown) => {
     if (!hasCode(cause, "BADPRIORITYRANGE")) throw cause;
     throw new TrubaError("QUEUEEXISTS", cause.message, { cause });
   });

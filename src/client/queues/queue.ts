@@ -63,10 +63,10 @@ import {
   transactionOf,
 } from "./transaction.ts";
 import type { AnyTransaction } from "./transaction-libraries.ts";
-import { pooledBytes, pooledCopy } from "../values.ts";
+import { pooledBytes, pooledCopy, whenAllReady, whenReady } from "../values.ts";
 import { type TaskHandler, Worker, workNames, type WorkOptions } from "./worker.ts";
 import { pushInParts } from "./push-each.ts";
-import { areEncoded, itemRequests, type PushItem, whenEncoded } from "./push-items.ts";
+import { itemRequests, type PushItem } from "./push-items.ts";
 
 export interface QueueParts {
   readonly caller: Caller;
@@ -87,6 +87,7 @@ export class Queue<In, Out = In, Result = unknown, ResultInput = unknown> {
   readonly #caller: Caller;
   readonly #keeper: LeaseKeeper;
   readonly #parts: ConsumerParts<Out>;
+  readonly #named: { readonly queue: string };
 
   constructor(
     definition: QueueDefinition<In, Out, Result>,
@@ -95,6 +96,7 @@ export class Queue<In, Out = In, Result = unknown, ResultInput = unknown> {
     this.#definition = definition;
     this.#caller = caller;
     this.#keeper = keeper;
+    this.#named = { queue: definition.name };
     const { values, results, settings } = definition;
     const isLimited = typeof (settings.concurrency ?? settings.rate) === "number";
     this.#parts = { caller, keeper, running, values, results, isLimited };
@@ -162,17 +164,15 @@ export class Queue<In, Out = In, Result = unknown, ResultInput = unknown> {
     const given = pushOptionsOf(value, options, pushNames, "push");
     const tx = transactionOf(given);
     const encoded = this.#definition.values.encode(value, pooledBytes);
-    const payload = encoded instanceof Promise ? await encoded : encoded;
-    // The program may reuse its bytes after this call, while the push still waits for its batch.
-    const mustCopy = payload === value && payload.length <= limits.batchedPushMaxBytes;
-    const request = pushRequest(this.name, mustCopy ? pooledCopy(payload) : payload, given);
-    if (tx !== undefined)
-      return await this.#caller.insert(
-        tx,
-        { verb: "queue.push", request },
-        this.#definition.settings,
-      );
-    return await this.#caller.call("queue.push", request, given);
+    const request = whenReady(encoded, (payload) => {
+      // The program may reuse its bytes after this call, while the push still waits for its batch.
+      const mustCopy = payload === value && payload.length <= limits.batchedPushMaxBytes;
+      return pushRequest(this.name, mustCopy ? pooledCopy(payload) : payload, given);
+    });
+    if (tx === undefined)
+      return await this.#caller.callWhenReady("queue.push", this.#named, request, given);
+    const asked = { verb: "queue.push", request: await request } as const;
+    return await this.#caller.insert(tx, asked, this.#definition.settings);
   }
 
   /**
@@ -210,19 +210,17 @@ export class Queue<In, Out = In, Result = unknown, ResultInput = unknown> {
       if (payload instanceof Promise) payload.catch(() => {});
       return payload;
     });
-    // A needless `await` would let a later `push` go first.
-    const payloads = areEncoded(encoded) ? encoded : await whenEncoded(encoded);
-    const request = pushFields({ queue: this.name, payloads }, given);
+    const request = whenReady(whenAllReady(encoded), (payloads) =>
+      pushFields({ queue: this.name, payloads }, given),
+    );
     if (tx !== undefined) {
-      const receipt = await this.#caller.insert(
-        tx,
-        { verb: "queue.pushmany", request },
-        this.#definition.settings,
-      );
-      return payloads.map(() => receipt);
+      const asked = { verb: "queue.pushmany", request: await request } as const;
+      const receipt = await this.#caller.insert(tx, asked, this.#definition.settings);
+      return encoded.map(() => receipt);
     }
-    const { task, duplicate } = await this.#caller.call("queue.pushmany", request, given);
-    return payloads.map((_, i) => ({ task: task + i, duplicate }));
+    const pushed = this.#caller.callWhenReady("queue.pushmany", this.#named, request, given);
+    const { task, duplicate } = await pushed;
+    return encoded.map((_, i) => ({ task: task + i, duplicate }));
   }
 
   /**
@@ -253,11 +251,10 @@ export class Queue<In, Out = In, Result = unknown, ResultInput = unknown> {
       "; give a task's options in its item",
     );
     const tx = transactionOf(given);
-    const encoded = itemRequests(this.#definition, items);
-    // A needless `await` would let a later `push` go first.
-    const requests = areEncoded(encoded) ? encoded : await whenEncoded(encoded);
-    if (requests.length === 0) return [];
-    if (tx !== undefined) return this.#caller.insertEach(tx, requests, this.#definition.settings);
+    const requests = whenAllReady(itemRequests(this.#definition, items));
+    if (items.length === 0) return [];
+    if (tx !== undefined)
+      return this.#caller.insertEach(tx, await requests, this.#definition.settings);
     return pushInParts(this.#caller, { queue: this.name, requests }, given);
   }
 

@@ -4,6 +4,7 @@ import { shown } from "../../base/shown-value.ts";
 import { guardMethods } from "../../base/surplus-arguments.ts";
 import type { StoredResponse } from "../../protocol/results/session-results.ts";
 import type { WaitingSignal } from "../../protocol/verbs/requests.ts";
+import { slotOfName } from "../../slots/slots.ts";
 import { writeNames, type WriteOptions } from "../caller.ts";
 import { delayMsOf, type Duration, optionalDelayMs } from "../duration.ts";
 import type { HeldSession } from "./held-session.ts";
@@ -219,11 +220,17 @@ export class Session<In, Out = In> implements AsyncDisposable {
     earlier: Promise<unknown> | undefined,
   ): Promise<void> {
     const { held, keeper, values } = this.#parts;
-    const data = await values.encode(record);
-    if (earlier !== undefined) await earlier.catch(() => {});
     held.mustBeHeld();
-    const { recordsCount } = await keeper[how](held, data, options);
-    const decoded = await values.decode(data);
+    const encoded = values.encode(record);
+    const ready =
+      earlier === undefined
+        ? encoded
+        : Promise.all([encoded, earlier.catch(() => {})]).then(([data]) => data);
+    const send = (data: Uint8Array, turn: WriteOptions) => keeper[how](held, data, turn);
+    const { recordsCount } = await (ready instanceof Promise
+      ? keeper.caller.inTurn([slotOfName(held.session)], ready, options, send)
+      : send(ready, options));
+    const decoded = await values.decode(await encoded);
     if (how === "replace") Session.forget(this);
     Session.remember(this, recordsCount - 1, decoded);
     await this.#decoding;

@@ -37,7 +37,7 @@ import {
   transactionNames,
 } from "../queues/transaction.ts";
 import type { AnyTransaction } from "../queues/transaction-libraries.ts";
-import { unreadable, withValue } from "../values.ts";
+import { unreadable, whenReady, withValue } from "../values.ts";
 
 /** Options of `new`. */
 export interface NewSessionOptions extends WriteOptions, SessionPlace {}
@@ -249,8 +249,9 @@ export class Sessions<In, Out = In> {
   async signal(id: string, data?: In, options?: WriteOptions): Promise<boolean> {
     const limited = optionsOf(options, writeNames, "signal");
     const { caller } = this.#keeper;
-    const request = { ...signalRequest(caller, this.kind, id), ...(await this.#dataOf(data)) };
-    return (await caller.call("session.signal", request, limited)).woken;
+    const named = signalRequest(caller, this.kind, id);
+    const request = whenReady(this.#dataOf(data), (fields) => ({ ...named, ...fields }));
+    return (await caller.callWhenReady("session.signal", named, request, limited)).woken;
   }
 
   /**
@@ -352,8 +353,9 @@ export class Sessions<In, Out = In> {
       .closed;
   }
 
-  async #dataOf(record: In | undefined): Promise<{ data?: Uint8Array }> {
-    return record === undefined ? {} : { data: await this.#definition.values.encode(record) };
+  #dataOf(record: In | undefined): { data?: Uint8Array } | Promise<{ data?: Uint8Array }> {
+    if (record === undefined) return {};
+    return whenReady(this.#definition.values.encode(record), (data) => ({ data }));
   }
 
   async #seen({ records = [], signals, ...info }: ListedSession): Promise<SeenSession<Out>> {

@@ -12,6 +12,7 @@ import { type Caller, type CallLimits, isTriedAgain, writeNames } from "../calle
 import { type Duration, optionalMs } from "../duration.ts";
 import { nameGiven, optionsOf } from "../options.ts";
 import { waitMs as pollMs } from "../queues/queue-events.ts";
+import { checkRequestId } from "../request-ids.ts";
 import { factsOf } from "../span-attributes.ts";
 import { inClientSpan } from "../traced-caller.ts";
 import { parsed, runRequest, type WorkflowDefinition } from "./definition.ts";
@@ -46,15 +47,20 @@ export async function askRun(
   const timeoutMs = optionalMs(given.timeout, "timeout of ask") ?? limits.questionTimeoutDefaultMs;
   const run = runRequest(definition, id);
   const schemas = definition.question(nameGiven(name, "the name of a question"));
-  const data = await schemas.question.encode(value);
+  checkRequestId(requestId);
   // A write that waited would count against the client's writes in flight, beside a worker's turns.
-  const request = { ...run, name, timeoutMs, waitMs: 0, ...present({ data, question: ownId }) };
+  const fields = { ...run, name, timeoutMs, waitMs: 0, question: requestId };
   caller.isolation.awaits(`workflow "${definition.name}"`);
-  return inClientSpan(caller, factsOf("workflow.ask", request), async () => {
-    await caller.call("workflow.ask", request, given).catch((error: unknown) => {
-      const isUnknown = error instanceof TrubaError && error.code === "UNKNOWNOUTCOME";
-      throw isUnknown ? noAnswerYet(error.message, { requestId, error }) : error;
-    });
+  return inClientSpan(caller, factsOf("workflow.ask", fields), async () => {
+    const request = schemas.question
+      .encode(value)
+      .then((data) => ({ ...fields, ...present({ data }) }));
+    await caller
+      .callWhenReady("workflow.ask", fields, request, { signal })
+      .catch((error: unknown) => {
+        const isUnknown = error instanceof TrubaError && error.code === "UNKNOWNOUTCOME";
+        throw isUnknown ? noAnswerYet(error.message, { requestId, error }) : error;
+      });
     const read = { ...run, question: requestId };
     const { state, output, error } = await lastState(caller, read, { timeoutMs, signal });
     // Nobody else knows this id. If the request is lost, the answer expires as usual.

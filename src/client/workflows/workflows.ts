@@ -242,14 +242,19 @@ export class Workflows<Types extends WorkflowTypes = WorkflowTypes> {
         : `{${group}}${randomUuid(this.#caller.random)}`;
     // A retry with the same request id must be identical, so in that case the node picks the id.
     const { id = given.requestId === undefined ? newId() : undefined } = given;
-    const request = await startRequest(
-      this.#definition,
-      input,
-      present({ id, delay, timeout, group }),
-    );
-    const limited = { hasRandomId: id !== given.id && group === undefined, ...given };
-    if (tx === undefined) return this.#caller.call("workflow.start", request, limited);
-    return { id, ...(await this.#caller.insert(tx, { verb: "workflow.start", request })) };
+    const named = present({ id: id === undefined ? id : nameGiven(id, "the id of a run"), group });
+    const request = startRequest(this.#definition, input, {
+      ...named,
+      ...present({ delay, timeout }),
+    });
+    if (tx !== undefined)
+      return {
+        id,
+        ...(await this.#caller.insert(tx, { verb: "workflow.start", request: await request })),
+      };
+    if (id === given.id || group !== undefined)
+      return this.#caller.callWhenReady("workflow.start", named, request, given);
+    return this.#caller.call("workflow.start", await request, { hasRandomId: true, ...given });
   }
 
   /**
@@ -282,10 +287,10 @@ export class Workflows<Types extends WorkflowTypes = WorkflowTypes> {
     const given = optionsOf(options, { start: true, ...writeNames }, "signal");
     // Unlike other options, `null` is a value here.
     const start = options?.start;
-    const request = await signalRequest(this.#definition, { id, name, start }, value);
-    const { created = false, lastEvent = 0 } = await this.#caller.call(
+    const { created = false, lastEvent = 0 } = await this.#caller.callWhenReady(
       "workflow.signal",
-      request,
+      runRequest(this.#definition, id),
+      signalRequest(this.#definition, { id, name, start }, value),
       given,
     );
     return start === undefined ? undefined : { id, created, lastEvent };
