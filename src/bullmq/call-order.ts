@@ -12,6 +12,8 @@ export class CallOrder {
   readonly #adds = new PlacedSet<
     Placed & { jobIds: readonly string[]; result: Promise<unknown> }
   >();
+  /** Resolves when the last add that had to wait has begun. Later adds must not overtake it (P11). */
+  #lateAdd: Promise<void> | undefined;
 
   add<T>(jobs: readonly { opts: JobsOptions }[], call: () => Promise<T>): Promise<T> {
     const jobIds = jobs.map(({ opts }) => opts.jobId).filter((id) => id !== undefined);
@@ -19,8 +21,10 @@ export class CallOrder {
     after.push(jobIds.length > 0 ? "clean" : "clean unfinished");
     // Any job may hold the deduplication id.
     if (jobs.some(({ opts }) => opts.deduplication)) after.push("remove", "clean");
-    const isLate = this.#pending.size > 0 && after.some((mark) => this.#pending.has(mark));
-    const result = isLate ? this.#run(call, { after, marks: ["late add"] }) : call();
+    const isLate =
+      this.#pending.size > 0 &&
+      (this.#lateAdd !== undefined || after.some((mark) => this.#pending.has(mark)));
+    const result = isLate ? this.#addLate(call, after) : call();
     if (jobIds.length === 0) return result;
     const add = { place: 0, jobIds, result };
     const forget = () => this.#adds.delete(add);
@@ -64,12 +68,26 @@ export class CallOrder {
     return this.#run(call, { after: [own, "clean unfinished"], marks: [own, "schedulers"] });
   }
 
+  #addLate<T>(call: () => Promise<T>, after: string[]): Promise<T> {
+    const earlierAdd = this.#lateAdd;
+    let begin: () => void;
+    const begun = (this.#lateAdd = new Promise((resolve) => (begin = resolve)));
+    const add = (): Promise<T> => {
+      if (this.#lateAdd === begun) this.#lateAdd = undefined;
+      begin();
+      return call();
+    };
+    return this.#run(add, { after, marks: ["late add"] }, earlierAdd);
+  }
+
   #run<T>(
     call: () => Promise<T>,
     { after, marks }: Record<"after" | "marks", string[]>,
+    alsoAfter?: Promise<unknown>,
   ): Promise<T> {
     const pending = this.#pending;
     const earlier = after.flatMap((mark) => pending.get(mark)?.ended ?? []);
+    if (alsoAfter !== undefined) earlier.push(alsoAfter);
     const result = earlier.length === 0 ? call() : Promise.all(earlier).then(call);
     for (const mark of marks) {
       const calls = pending.get(mark) ?? { count: 0 };

@@ -23,6 +23,13 @@ export type StoredTask = TaskStatus<unknown, unknown> & {
   readonly state: "waiting" | "delayed" | "leased" | "dead" | "done";
 };
 
+interface WaitingCall {
+  /** Increases in the order of the calls. */
+  readonly position: number;
+  readonly resolve: (tasks: Tasks) => void;
+  readonly reject: (error: unknown) => void;
+}
+
 const settings = {
   implementation: "priority",
   maxDeliveries: 1,
@@ -57,6 +64,9 @@ export class JobStore {
   /** The number of events that the program has asked for, or 0. */
   readonly #maxLen: number;
   #ready: Promise<Tasks> | undefined;
+  /** The calls that wait for `#ready`, while it is pending. */
+  #waiting: WaitingCall[] | undefined;
+  #lastPosition = 0;
   #callCount = 0;
   readonly #onIdle: (() => void)[] = [];
 
@@ -74,12 +84,17 @@ export class JobStore {
 
   /** Calls start in order. One that finds the queue deleted or reset mends it, and is repeated. */
   async use<T>(call: (tasks: Tasks) => T | Promise<T>): Promise<T> {
+    const position = ++this.#lastPosition;
     this.#callCount++;
     try {
       for (;;) {
-        const ready = (this.#ready ??= this.#prepare());
+        const ready = (this.#ready ??= this.#prepareInOrder());
+        const waiting = this.#waiting;
         try {
-          return await call(await ready);
+          if (waiting === undefined) return await call(await ready);
+          return await call(
+            await new Promise((resolve, reject) => waiting.push({ position, resolve, reject })),
+          );
         } catch (error) {
           if (!hasCode(error, "NOQUEUE") && !hasCode(error, "NOEVENTS")) throw error;
           if (this.#ready === ready) this.#ready = undefined;
@@ -107,6 +122,21 @@ export class JobStore {
     if (!task || task.pushedAtMs === undefined) return undefined;
     // The task number of a job with a `jobId` is not a second id.
     return typeof id === "string" && idOf(task) !== id ? undefined : (task as StoredTask);
+  }
+
+  /** Repeated calls return in any order, so all resume in the order of their first start (P11). */
+  #prepareInOrder(): Promise<Tasks> {
+    const waiting: WaitingCall[] = (this.#waiting = []);
+    const ready = this.#prepare();
+    const endWait = (): WaitingCall[] => {
+      if (this.#waiting === waiting) this.#waiting = undefined;
+      return waiting.sort((a, b) => a.position - b.position);
+    };
+    ready.then(
+      (tasks) => endWait().forEach(({ resolve }) => resolve(tasks)),
+      (error: unknown) => endWait().forEach(({ reject }) => reject(error)),
+    );
+    return ready;
   }
 
   /** It writes only what is missing, so a token with the role `read` can list jobs. */

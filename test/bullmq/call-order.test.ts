@@ -51,6 +51,16 @@ suite("truba/bullmq keeps the order of calls", () => {
     queue.addBulk([{ name: "a", data: 1 }]),
     queue.add("b", 1),
   ]);
+  leaves("P11 remove, add with its id, add", ["a", "b", "c"], async (queue) => {
+    await queue.add("old", 1, { jobId: "x" });
+    const first = [queue.remove("x"), queue.add("a", 1, { jobId: "x" })];
+    return [...first, queue.add("b", 1), queue.add("c", 1, { jobId: "y" })];
+  });
+  leaves("P11 adds that find the queue deleted", ["a", "b", "c"], async (queue) => {
+    await db.queue(queue.name).delete();
+    const bulk = (name: string) => queue.addBulk([{ name, data: 1 }]);
+    return [bulk("a"), queue.add("b", 1), bulk("c")];
+  });
   for (const length of [0, 1_001])
     leaves(
       `drain of ${length} beside another client's first scheduler`,
