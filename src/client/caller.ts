@@ -52,7 +52,13 @@ import {
 } from "./unknown-outcome.ts";
 import { RunIds } from "./workflows/run-ids.ts";
 import { WriteLines } from "./write-lines.ts";
-import { documentTarget, noTargets, type Target, targetsOf } from "./write-targets.ts";
+import {
+  documentTarget,
+  noTargets,
+  type Target,
+  targetsOf,
+  targetsOfAll,
+} from "./write-targets.ts";
 import { type PendingWrite, WriteTurns } from "./write-turns.ts";
 
 /** Options that limit one call. */
@@ -137,6 +143,17 @@ interface RetryBounds {
   readonly mayTry: (error: unknown) => error is TrubaError;
   /** Whether an attempt of an earlier call may have taken effect. */
   readonly maybeDone?: boolean;
+}
+
+/** A write to the log whose first attempt has failed. */
+interface FailedWrite {
+  readonly write: PendingWrite;
+  readonly id: WriteId;
+  /** The id of that attempt. */
+  readonly sentId: string | undefined;
+  readonly maybeDone: boolean;
+  readonly waitMs: number;
+  readonly relocate: (() => void) | undefined;
 }
 
 /** The clock, randomness and other dependencies of a client. */
@@ -318,19 +335,18 @@ export class Caller {
     const row = verbs[verb];
     let sent = request;
     const waitMs = "waitMs" in request ? request.waitMs : 0;
+    const asked = [{ verb, request } as AnyRequest];
     const attempt = (options: CallOptions) => {
       const answer = this.channel.call(verb, sent, options);
-      return withUpgradeAdvice(answer, this.channel, [{ verb, request } as AnyRequest]);
+      return withUpgradeAdvice(answer, this.channel, asked);
     };
     // A run's id chooses its partition. For a session without a tag, the request id does.
     if (limited.hasRandomId === true || (row.traits.partition === "tag" && !("tag" in request)))
       return this.#once(attempt, noTargets, limited, waitMs, () => {
         if ("id" in request) sent = { ...request, id: randomUuid(this.random) };
       });
-    if (takesRequestId(verb)) {
-      const targets = targetsOf({ verb, request } as AnyRequest, this.channel.isUnreliable);
-      return this.#once(attempt, targets, limited, waitMs);
-    }
+    if (takesRequestId(verb))
+      return this.#once(attempt, this.#targetsOf(asked, limited), limited, waitMs);
     if (row.kind === "read")
       return "document" in request
         ? this.#readDocument(request.document, attempt, limited)
@@ -394,7 +410,7 @@ export class Caller {
   ): Promise<readonly unknown[]> {
     const requests = given.map(givenPair);
     if (this.#mayFollowUnready(limited)) {
-      const targets = requests.flatMap((asked) => targetsOf(asked));
+      const targets = targetsOfAll(requests);
       if (this.#unready.hasAny(targets))
         return this.inTurn(targets, requests, limited, (all, turn) => this.#sendAtomic(all, turn));
     }
@@ -403,7 +419,7 @@ export class Caller {
 
   #sendAtomic(requests: readonly AnyRequest[], limited: OwnCallOptions) {
     this.#pushBatches.flush();
-    const targets = requests.flatMap((asked) => targetsOf(asked, this.channel.isUnreliable));
+    const targets = this.#targetsOf(requests, limited);
     const answer = this.#once(
       (options) => this.channel.atomic(requests, options),
       targets,
@@ -504,48 +520,27 @@ export class Caller {
     const { requestId, signal, fullWait } = limited;
     if (requestId !== undefined) checkRequestId(requestId);
     signal?.throwIfAborted();
-    let maybeDone = fullWait?.idInDoubt !== undefined;
+    const idInDoubt = fullWait?.idInDoubt;
     // An id in doubt is older than those of the writes before it, so later ones cannot rely on it.
-    const isAlone = this.channel.isUnreliable === true || maybeDone || !mayBeOrdered(requestId);
+    const isAlone = idInDoubt !== undefined || this.#cannotPipeline(requestId);
     const write = this.#begin(targets, isAlone, limited, waitMs);
     let id = noId;
     let hasSucceeded = false;
     try {
       const hasWaited = !this.#turns.maybeAdmit(write);
       if (hasWaited) await this.#turns.wait(write);
-      id = fullWait?.idInDoubt ?? this.#newId(requestId, write);
+      id = idInDoubt ?? this.#newId(requestId, write);
       if (fullWait !== undefined) fullWait.idInDoubt = undefined;
-      let sentId = this.#depart(write, id);
+      const sentId = this.#depart(write, id);
       let response: T;
       try {
-        if (maybeDone && !this.#isKnown(id)) throw idTooOld();
+        if (idInDoubt !== undefined && !this.#isKnown(id)) throw idTooOld();
         const untilMs = hasWaited ? this.#attemptEndMs(write, waitMs) : undefined;
         response = await attempt({ requestId: sentId, signal, untilMs });
       } catch (error) {
-        let lacksQuorum = false;
-        const mayTry = (last: unknown): last is TrubaError => {
-          maybeDone ||= last instanceof TrubaError && last.code === "UNKNOWNOUTCOME";
-          lacksQuorum = last instanceof TrubaError && last.code === "NOQUORUM";
-          // The first refusal makes the channel ask whether its node is ready.
-          if (lacksQuorum && last !== error && this.#turns.crowdsOutOthers) return false;
-          if (sentId === undefined && write.lined.isOvertaken) return false;
-          const mayPass = isTriedAgain(last) || this.#isOrderUnknown(last, sentId);
-          return mayPass && !(maybeDone && !this.#isKnown(id));
-        };
-        const again = (): Promise<T> => {
-          // Over HTTP, a browser or proxy may have sent the write more than once.
-          const hadNoEffect = lacksQuorum && !maybeDone && this.channel.isUnreliable !== true;
-          if (relocate !== undefined && id.number > 0 && hadNoEffect) {
-            this.#settle(id);
-            id.own = this.#ids.next();
-            id.number = this.#ids.last;
-            relocate();
-          }
-          sentId = this.#depart(write, id);
-          return attempt({ requestId: sentId, signal, untilMs: this.#attemptEndMs(write, waitMs) });
-        };
-        const bounds = { signal, endMs: write.endMs, write, mayTry, maybeDone };
-        response = await this.#again(again, error, bounds);
+        const maybeDone = idInDoubt !== undefined;
+        const failed = { write, id, sentId, maybeDone, waitMs, relocate };
+        response = await this.#resend(attempt, error, failed);
       }
       hasSucceeded = true;
       this.stopWait.answered();
@@ -558,6 +553,53 @@ export class Caller {
       if (fullWait?.idInDoubt !== id) this.#settle(id);
       this.#turns.end(write, hasSucceeded);
     }
+  }
+
+  /** Continues {@link #once} after its first attempt has failed. */
+  #resend<T>(
+    attempt: (options: CallOptions) => Promise<T>,
+    error: unknown,
+    { write, id, sentId, maybeDone, waitMs, relocate }: FailedWrite,
+  ): Promise<T> {
+    const { signal, endMs } = write;
+    let lacksQuorum = false;
+    const mayTry = (last: unknown): last is TrubaError => {
+      maybeDone ||= last instanceof TrubaError && last.code === "UNKNOWNOUTCOME";
+      lacksQuorum = last instanceof TrubaError && last.code === "NOQUORUM";
+      // The first refusal makes the channel ask whether its node is ready.
+      if (lacksQuorum && last !== error && this.#turns.crowdsOutOthers) return false;
+      const mayPass = isTriedAgain(last) || this.#isOrderUnknown(last, sentId);
+      return mayPass && !(maybeDone && !this.#isKnown(id));
+    };
+    const again = (): Promise<T> => {
+      // Over HTTP, a browser or proxy may have sent the write more than once.
+      const hadNoEffect = lacksQuorum && !maybeDone && this.channel.isUnreliable !== true;
+      if (relocate !== undefined && id.number > 0 && hadNoEffect) {
+        this.#settle(id);
+        id.own = this.#ids.next();
+        id.number = this.#ids.last;
+        relocate();
+      }
+      sentId = this.#depart(write, id);
+      return attempt({ requestId: sentId, signal, untilMs: this.#attemptEndMs(write, waitMs) });
+    };
+    return this.#again(again, error, { signal, endMs, write, mayTry, maybeDone });
+  }
+
+  /** Whether the node cannot check the order of this write. */
+  #cannotPipeline(given: string | undefined): boolean {
+    const { isUnreliable, lacksIdCapacity } = this.channel;
+    if (isUnreliable === true) return true;
+    return given !== undefined && (lacksIdCapacity === true || !mayBeOrdered(given));
+  }
+
+  /** The targets of the requests, or none if they need no line. */
+  #targetsOf(requests: readonly AnyRequest[], { requestId }: WriteOptions): readonly Target[] {
+    const { isLossless, isUnreliable } = this.channel;
+    // Such a node applies writes as they come, and has only one reason to refuse some for a moment.
+    if (isLossless === true && this.#turns.isIdle && !this.#cannotPipeline(requestId))
+      return noTargets;
+    return targetsOfAll(requests, isUnreliable);
   }
 
   /** With `isAlone`, the write waits for the earlier ones to end, and later ones wait for it. */
@@ -577,16 +619,10 @@ export class Caller {
     return Math.min(endMs, this.#endMs(waitMs));
   }
 
-  /**
-   * A node that loses no responses refuses no write for a moment either, unless that has an id. So
-   * there a write needs the library's id only to follow one that has it.
-   */
   #newId(given: string | undefined, { lined }: PendingWrite): WriteId {
-    const isOrdered = lined.isPipelined && this.supports("writeOrder");
     const hasOwn =
-      given === undefined
-        ? this.channel.isLossless !== true || (isOrdered && lined.earlierNumbers().length > 0)
-        : isOrdered;
+      this.channel.isLossless !== true &&
+      (given === undefined || (lined.isPipelined && this.supports("writeOrder")));
     if (given === undefined && !hasOwn) return noId;
     return {
       given,
@@ -601,9 +637,10 @@ export class Caller {
   #depart({ lined }: PendingWrite, id: WriteId): string | undefined {
     lined.number = id.number;
     lined.sent();
-    if (id.own === undefined || !lined.isPipelined || !this.supports("writeOrder"))
-      return id.given ?? id.own;
-    return orderedId(id.own, lined.earlierNumbers(), id.given);
+    const { own, given } = id;
+    const needsOrder = own !== undefined && (given !== undefined || lined.hasFollowed);
+    if (!needsOrder || !this.supports("writeOrder")) return given ?? own;
+    return orderedId(own, lined.earlierNumbers(), given);
   }
 
   /** Whether the node has returned with an older version or older data, and rejects ordered ids. */

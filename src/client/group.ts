@@ -282,7 +282,8 @@ export class Group {
 
 /** The targets of operations whose requests are not ready yet. */
 function slotsOf(recorded: readonly RecordedOperation[]): number[] {
-  return recorded.flatMap(({ verb, key }) => (key && isOrdered(verb) ? slotOfName(key.text) : []));
+  const keys = recorded.flatMap(({ verb, key }) => (key && isOrdered(verb) ? key.text : []));
+  return [...new Set(keys.map(slotOfName))];
 }
 
 /** Throws TrubaError LEASELOST unless the task is held. */

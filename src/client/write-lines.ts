@@ -10,6 +10,7 @@
  * The oldest write is first in all its lines, so the lines cannot deadlock.
  */
 import { offAbort, onAbort } from "../base/abort.ts";
+import { assert } from "../base/assert.ts";
 import type { TrubaError } from "../base/errors.ts";
 import type { Target } from "./write-targets.ts";
 
@@ -80,7 +81,7 @@ export class LinedWrite {
   /** How many writes in flight it may follow directly. With 0, none may follow it either. */
   readonly #followsMaxCount: number;
   readonly #lines: Map<Target, Line>;
-  readonly #places: Place[] = [];
+  readonly #places: readonly Place[];
   #wake: (() => void) | undefined;
 
   constructor(
@@ -92,16 +93,15 @@ export class LinedWrite {
     this.#lines = lines;
     this.position = position;
     this.#followsMaxCount = followsMaxCount;
-    for (const target of targets) {
+    this.#places = targets.map((target) => {
       let line = lines.get(target);
       if (line === undefined) lines.set(target, (line = newLine(target)));
-      if (line.last?.write === this) continue;
+      assert(line.last?.write !== this, "a write names a target twice");
       const place: Place = { write: this, line, earlier: line.last, later: undefined };
       if (line.last === undefined) line.first = place;
       else line.last.later = place;
-      line.last = place;
-      this.#places.push(place);
-    }
+      return (line.last = place);
+    });
   }
 
   /** Whether the invariants allow this write, which is not in flight, to be sent. */

@@ -1,4 +1,5 @@
 /** Decides which writes keep the order of their calls (P11): those that share a target. */
+import { must } from "../base/assert.ts";
 import { keyIn } from "../slots/request-slot.ts";
 import { slotOfName } from "../slots/slots.ts";
 import type { AnyRequest, Verb } from "../protocol/verbs/requests.ts";
@@ -44,13 +45,22 @@ export function targetsOf({ verb, request }: AnyRequest, isNarrow = false): read
   if (key === undefined) return noTargets;
   if (!isNarrow) {
     const slot = slotOfName(key);
-    const isMove = verb === "queue.move" && request.to !== undefined;
-    return isMove ? [slot, slotOfName(request.to)] : [slot];
+    const to = verb === "queue.move" && request.to !== undefined ? slotOfName(request.to) : slot;
+    return to === slot ? [slot] : [slot, to];
   }
   const targets = partition === "queue" ? [] : [key];
   if ("group" in request) targets.push(`group ${request.group} of ${ownerOf(request)}`);
   if ("queue" in request && "key" in request) targets.push(`key ${request.key} of ${key}`);
   return targets;
+}
+
+/** As {@link targetsOf}, for the requests of an atomic group. Each target appears once. */
+export function targetsOfAll(requests: readonly AnyRequest[], isNarrow = false): readonly Target[] {
+  if (requests.length === 1) return targetsOf(must(requests[0]), isNarrow);
+  const targets = new Set<Target>();
+  for (const asked of requests)
+    for (const target of targetsOf(asked, isNarrow)) targets.add(target);
+  return [...targets];
 }
 
 function ownerOf(request: object): string | undefined {

@@ -59,6 +59,11 @@ export class WriteTurns {
     return isReady && this.#writesCount > limits.clientWritesMaxCount / 2;
   }
 
+  /** Whether no write is in a line, and the next one need not wait for capacity. */
+  get isIdle(): boolean {
+    return this.lines.isEmpty && this.#writesCount < limits.clientWritesMaxCount;
+  }
+
   /** Returns whether the write may be sent now. If not, it must {@link wait}. */
   maybeAdmit(write: PendingWrite): boolean {
     if (!write.lined.maySend) return false;

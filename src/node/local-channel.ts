@@ -102,6 +102,10 @@ export class LocalChannel implements Channel {
     return this.#requests.isAlone;
   }
 
+  get lacksIdCapacity(): boolean {
+    return this.isLossless && this.#requests.idRoom.isTight;
+  }
+
   get level(): number {
     return this.#requests.level;
   }

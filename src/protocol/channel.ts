@@ -113,6 +113,8 @@ export interface Channel {
   explainSilence?(): string;
   /** A response is lost only if the node stops, so writes need no request ids. */
   readonly isLossless?: boolean;
+  /** With `isLossless`: a write with the program's id may be refused, while later ones are not. */
+  readonly lacksIdCapacity?: boolean;
   /** The feature level that the node has reported. Default 1. */
   readonly level?: number;
   /** The node accepts the request id of a document change, but would apply a repeat again. */

@@ -1,12 +1,13 @@
 /** Overlapping writes of every kind, which carry the numbers of their calls (P11). */
 import assert from "node:assert/strict";
+import type { StandardSchemaV1 } from "@standard-schema/spec";
 import { json } from "../../src/client/definitions.ts";
 import type { Truba } from "../../src/client/truba.ts";
 
 /** A schema that answers after a varying number of microtasks, as one that looks something up. */
-export const slowSchema = {
+export const slowSchema: StandardSchemaV1<number, number> = {
   "~standard": {
-    version: 1 as const,
+    version: 1,
     vendor: "test",
     async validate(value: unknown) {
       for (let left = (Number(value) * 7) % 11; left > 0; left--) await undefined;
