@@ -3,7 +3,7 @@
  * method, and shows how to install the peers.
  *
  *     node --import tsx bench/peers.ts [--peers DIR] [--against CHECKOUT] [--sync-ms 2]
- *         [--tables jobs,slow-disk,runs,program,maps] [--sides NAME,NAME] [--cells NAME,NAME]
+ *         [--tables jobs,slow-disk,runs,program,maps,writes] [--sides NAME,NAME] [--cells NAME,NAME]
  *         [--rounds 5] [--seconds 0.8] [--backlog COUNT] [--quick]
  *
  * Without `--peers`, only Truba is measured. `--seconds` scales the turns that last a given time.
@@ -67,6 +67,7 @@ function entrantsOf(name: SideName, syncMs: number): Entrant[] {
 }
 
 async function compare(comparison: Comparison): Promise<Table[]> {
+  if (comparison.isUnpublished && flags.tables === undefined) return [];
   const syncMs = givenSyncMs ?? comparison.syncMs ?? 0;
   const title = comparison.title + (syncMs > 0 ? `, with syncs of ${syncMs} ms` : "");
   const entrants = comparison.sides.flatMap((name) => entrantsOf(name, syncMs));

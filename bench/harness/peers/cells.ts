@@ -1,7 +1,7 @@
 /** The cells, by the name that `--cells` uses. */
 import type { MeasuredProcess } from "../measured-process.ts";
 import type { ProgramLoad } from "./bullmq-program.ts";
-import type { ItemKind } from "./library.ts";
+import type { ItemKind, WriteKind } from "./library.ts";
 import type { Sample } from "./meter.ts";
 import type { SideCalls } from "./side-process.ts";
 import type { SideName } from "./sides.ts";
@@ -88,6 +88,9 @@ export const cells = {
   "plain-task": itemsCell("A task without a map", "plain task"),
   "map-steps": itemsCell("`ctx.step`", "step"),
   "map-tasks": itemsCell("`ctx.task`", "task"),
+  records: writesCell("10,000 records", "many records"),
+  "one-record": writesCell("One record", "one record"),
+  "own-ids": writesCell("Pushes with `requestId`", "push with an id"),
 } satisfies Record<string, Cell>;
 
 export type CellName = keyof typeof cells;
@@ -100,6 +103,14 @@ function programCell(title: string, load: Omit<ProgramLoad, "count">): Cell {
     turn: async (application, { scale }) => [
       await application.call("program", { ...load, count: Math.ceil(20_000 * scale) }),
     ],
+  };
+}
+
+function writesCell(title: string, kind: WriteKind): Cell {
+  return {
+    columns: [title],
+    warmTurns: 2,
+    turn: async (application, { seconds }) => [await application.call("writes", kind, seconds)],
   };
 }
 

@@ -10,6 +10,8 @@ export interface Comparison {
   readonly cells: readonly CellName[];
   /** The least duration of a sync. */
   readonly syncMs?: number;
+  /** It serves to compare two builds, and is measured only if `--tables` names it. */
+  readonly isUnpublished?: true;
 }
 
 const modes = ["embedded", "shared", "server", "postgres"] as const;
@@ -45,5 +47,12 @@ export const comparisons = {
     subject: "maps",
     sides: ["shared", "server"],
     cells: ["plain-task", "map-steps", "map-tasks"],
+  },
+  writes: {
+    title: "Writes, 64 in flight",
+    subject: "writes",
+    sides: modes,
+    cells: ["records", "one-record", "own-ids"],
+    isUnpublished: true,
   },
 } satisfies Record<string, Comparison>;

@@ -49,9 +49,14 @@ export type ItemKind = "plain task" | "step" | "task";
 /** Resolves with the double of each number. Steps and tasks are the items of one map. */
 export type DoubleAll = (kind: ItemKind, numbers: number[]) => Promise<unknown>;
 
+export type WriteKind = "many records" | "one record" | "push with an id";
+/** Makes one write of 200 bytes. No two calls have the same `number`. */
+export type Write = (kind: WriteKind, number: number) => Promise<unknown>;
+
 export interface Library {
   openQueue?(place: Place): Promise<JobQueue>;
   openEngine?(place: Place, workflow: Workflow): Promise<RunWorkflow>;
   openBullMq?(place: Place): Promise<BullMqClasses>;
+  openWrites?(place: Place): Promise<Write>;
   openMaps?(place: Place): Promise<DoubleAll>;
 }

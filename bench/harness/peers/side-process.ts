@@ -8,11 +8,11 @@ import { callsPerSecond } from "../callers.ts";
 import { serveCalls } from "../serve-calls.ts";
 import { type ProgramLoad, runProgram } from "./bullmq-program.ts";
 import { JobLoads } from "./job-loads.ts";
-import type { ItemKind, Place, Tuning, Workflow } from "./library.ts";
+import type { ItemKind, Place, Tuning, Workflow, WriteKind } from "./library.ts";
 import { type Sample, startMeter } from "./meter.ts";
 import { type SideName, sides } from "./sides.ts";
 
-export type Subject = "jobs" | "runs" | "program" | "maps";
+export type Subject = "jobs" | "runs" | "program" | "maps" | "writes";
 export type SideCalls = typeof calls;
 
 export interface SideSetup {
@@ -22,6 +22,7 @@ export interface SideSetup {
 }
 
 let stepsCount = 0;
+let writesCount = 0;
 
 const threeSteps: Workflow = async (step, input) => {
   const charged = await step("charge", () => counted(input + 1));
@@ -40,6 +41,7 @@ const queue = subject === "jobs" ? await library.openQueue?.(place) : undefined;
 const run = subject === "runs" ? await library.openEngine?.(place, threeSteps) : undefined;
 const classes = subject === "program" ? await library.openBullMq?.(place) : undefined;
 const doubleAll = subject === "maps" ? await library.openMaps?.(place) : undefined;
+const write = subject === "writes" ? await library.openWrites?.(place) : undefined;
 const jobs = queue && new JobLoads(queue, place.server);
 
 async function runs(load: { seconds: number; inFlight: number }): Promise<Sample> {
@@ -66,6 +68,13 @@ async function items(kind: ItemKind, count: number): Promise<Sample> {
   return sample;
 }
 
+async function writes(kind: WriteKind, seconds: number): Promise<Sample> {
+  const before = writesCount;
+  const read = startMeter(place.server);
+  await callsPerSecond({ seconds, inFlight: 64 }, () => must(write)(kind, writesCount++));
+  return read(writesCount - before);
+}
+
 const calls = {
   flow: (load: { bytes: number; seconds: number }) => must(jobs).flow(load),
   single: (seconds: number) => must(jobs).single(seconds),
@@ -73,5 +82,6 @@ const calls = {
   runs,
   program: (load: ProgramLoad) => runProgram(must(classes), place.server, load),
   items,
+  writes,
 };
 serveCalls(calls);

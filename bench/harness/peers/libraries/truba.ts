@@ -48,6 +48,16 @@ export function truba(mode: Mode): Library {
       const { withTruba } = (await import(new URL("bullmq.js", place.code).href)) as typeof entry;
       return { ...withTruba<typeof bullmq>(await openDatabase(mode, place)), connection: {} };
     },
+    async openWrites(place) {
+      const db = await openDatabase(mode, place);
+      const [records, tasks] = [db.records(), db.queue("tasks")];
+      const value = "x".repeat(200);
+      await tasks.create();
+      return (kind, number) =>
+        kind === "push with an id"
+          ? tasks.push(value, { requestId: `order-${number}` })
+          : records.set(kind === "one record" ? "key" : `key-${number % 10_000}`, value);
+    },
     async openMaps(place) {
       const { json, queue } = await load(place);
       const db = await openDatabase(mode, place);
