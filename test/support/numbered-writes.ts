@@ -16,18 +16,21 @@ export const slowSchema: StandardSchemaV1<number, number> = {
   },
 };
 
+/** The targets of a call, and the function that makes it. */
+type Kind = [string[], (number: number) => Promise<unknown>];
+
 /** A run keeps this many signals at most. */
 const signalsPerRun = 1_000;
 
 export class NumberedWrites {
-  /** The code of each call that has rejected. */
+  /** The kind and the code of each call that has rejected, as in `patch: UNKNOWNOUTCOME`. */
   readonly rejections: string[] = [];
   readonly #db: Truba;
   readonly #calls = new Set<Promise<void>>();
   /** By target: the numbers of the calls that have resolved. */
   readonly #resolved = new Map<string, number[]>();
   readonly #versions: [number, number][] = [];
-  readonly #kinds: [string[], (number: number) => Promise<unknown>][];
+  readonly #kinds: [string, Kind][];
   #signalsCount = 0;
   #number = 0;
   #session = "";
@@ -44,7 +47,7 @@ export class NumberedWrites {
     const group = { group: "customer" };
     const record = async (n: number, values = db.records({ schema })): Promise<void> =>
       void this.#versions.push([n, (await values.set("{q}last", n)).version]);
-    const all: Record<string, [string[], (number: number) => Promise<unknown>]> = {
+    const all: Record<string, Kind> = {
       push: [["queue"], (n) => queue.push(n, group)],
       "push with a key": [["queue"], (n) => queue.push(n, { ...group, key: `k${n}` })],
       "push with an id": [["queue"], (n) => queue.push(n, { ...group, requestId: `id-${n}` })],
@@ -68,7 +71,7 @@ export class NumberedWrites {
       patch: [["document"], (n) => this.#patch(n, {})],
       "patch with an id": [["document"], (n) => this.#patch(n, { requestId: `id-${n}` })],
     };
-    this.#kinds = Object.entries(all).flatMap(([name, kind]) => (without.test(name) ? [] : [kind]));
+    this.#kinds = Object.entries(all).filter(([name]) => !without.test(name));
   }
 
   get pendingCount(): number {
@@ -98,12 +101,12 @@ export class NumberedWrites {
 
   /** Makes a call of the kind that `draw` selects. Resolves when it has ended in any way. */
   call(draw: number): Promise<void> {
-    const [targets, write] = this.#kinds[draw % this.#kinds.length] ?? assert.fail();
+    const [name, [targets, write]] = this.#kinds[draw % this.#kinds.length] ?? assert.fail();
     const number = ++this.#number;
     const call = write(number)
       .then(
         () => targets.forEach((target) => this.#resolvedAt(target).push(number)),
-        (error: { code: string }) => void this.rejections.push(error.code),
+        (error: { code: string }) => void this.rejections.push(`${name}: ${error.code}`),
       )
       .finally(() => this.#calls.delete(call));
     this.#calls.add(call);
