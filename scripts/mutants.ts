@@ -80,6 +80,7 @@ const testFiles = [
   ["unit-live-range-", "test/node/database/value-compactor.test.ts"],
   ["unit-memory-", "test/node/memory-limit.test.ts"],
   ["unit-nacks-", "test/client/queues/lease-keeper.test.ts"],
+  ["unit-order-", "test/client/write-order-faults.test.ts"],
   ["unit-pinned-", "test/values/pins.test.ts"],
   ["unit-probe-", "test/delivery/breaker.test.ts"],
   ["unit-recall-", "test/node/routing/forwarded-writes.test.ts"],

@@ -1,5 +1,5 @@
 /**
- * Checks that every file, heading, promise (`P1` to `P10`) and numbered statement cited by code,
+ * Checks that every file, heading, promise (`P1` to `P11`) and numbered statement cited by code,
  * tests or docs exists. Code cites a heading as `docs/inside/raft.md#invariants`, and a promise or
  * statement by its number alone.
  */
