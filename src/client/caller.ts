@@ -32,9 +32,9 @@ import { type Change, changeAttempts } from "./documents/retried-change.ts";
 import { givenPair, givenRequest } from "./given-request.ts";
 import { Isolation } from "./isolation.ts";
 import { withLibraryAdvice } from "./library-advice.ts";
-import { isMalformed, withUpgradeAdvice } from "./older-server.ts";
+import { withUpgradeAdvice } from "./older-server.ts";
 import type { NamesOf } from "./options.ts";
-import { checkRequestId, mayBeOrdered, orderedId, repeatMaxMs, RequestIds } from "./request-ids.ts";
+import { checkRequestId, RequestIds } from "./request-ids.ts";
 import { PushBatches } from "./queues/push-batches.ts";
 import { PushLimits } from "./queues/push-limits.ts";
 import { type SqlTransaction, noInbox } from "../protocol/insertion.ts";
@@ -50,8 +50,9 @@ import {
   leavesOutcomeUnknown,
   unknownOutcome,
 } from "./unknown-outcome.ts";
+import { type Turn, UnreadyCalls } from "./unready-calls.ts";
 import { RunIds } from "./workflows/run-ids.ts";
-import { WriteLines } from "./write-lines.ts";
+import { noId, type WriteId, WriteIds } from "./write-ids.ts";
 import {
   documentTarget,
   noTargets,
@@ -77,11 +78,8 @@ export interface WriteOptions extends CallLimits {
   readonly requestId?: string | undefined;
 }
 
-/** Options of a write within {@link Caller.inTurn}. */
-export interface TurnOptions extends WriteOptions {
-  /** The write has waited for the earlier calls, and must not wait for the later ones. */
-  readonly hasTurn?: boolean | undefined;
-}
+/** Options of a write that may have its turn; see {@link UnreadyCalls}. */
+export type TurnOptions = WriteOptions & Turn;
 
 /** Options of the library's own calls. */
 interface OwnCallOptions extends TurnOptions {
@@ -91,18 +89,6 @@ interface OwnCallOptions extends TurnOptions {
   readonly extraMs?: number;
   /** How many writes of the program the request holds. Default 1. */
   readonly writesCount?: number;
-}
-
-/** The request id of a write, and when its first attempt was sent. */
-interface WriteId {
-  /** The id that the program has given. */
-  readonly given: string | undefined;
-  /** The library's id. Beside a given id, it only serves to keep the order. */
-  own: string | undefined;
-  /** The number of `own` in {@link RequestIds}, or 0. */
-  number: number;
-  readonly sentMs: number;
-  readonly sentLogMs: number;
 }
 
 /** Links the calls that repeat one write while the node is full. */
@@ -124,7 +110,6 @@ export const writeNames: NamesOf<WriteOptions> = { ...limitNames, requestId: tru
 export const listNames: NamesOf<ListOptions> = { after: true, count: true, ...limitNames };
 
 const noLimits: CallLimits = {};
-const noId: WriteId = { given: undefined, own: undefined, number: 0, sentMs: 0, sentLogMs: 0 };
 
 /** These are retryable, but waiting alone does not help, so the caller gets them immediately. */
 const leftToTheCaller: ReadonlySet<ErrorCode> = new Set([
@@ -177,6 +162,7 @@ export class Caller {
   readonly stopWait: StopWait;
   readonly isolation: Isolation;
   readonly runIds: RunIds;
+  readonly unready = new UnreadyCalls();
   readonly #timeoutMs: number;
   readonly #pushLimits: PushLimits;
   readonly #pushBatches = new PushBatches({
@@ -188,10 +174,9 @@ export class Caller {
   /** The queues to which this client has pushed a key in an SQL transaction. */
   readonly #keyedInInbox = new Set<string>();
   readonly #ids: RequestIds;
+  readonly #writeIds: WriteIds;
   readonly #backoff: Backoff;
   readonly #turns: WriteTurns;
-  /** The calls of {@link inTurn} that have not sent their writes yet. */
-  readonly #unready = new WriteLines();
   /** Keeps the process alive between attempts, when no connection does. */
   readonly #hold: ProcessHold | undefined;
   /** The writes of {@link trackResult} that are in flight. */
@@ -214,6 +199,7 @@ export class Caller {
     this.#hold = parts.hold;
     this.#pushLimits = new PushLimits(parts);
     this.#ids = new RequestIds(parts.random);
+    this.#writeIds = new WriteIds(this.#ids, parts);
     this.#turns = new WriteTurns(parts);
     this.#backoff = new Backoff(parts.random, limits.clientRetryMinMs, limits.clientRetryMaxMs);
   }
@@ -248,8 +234,8 @@ export class Caller {
     }
     if (this.#mayFollowUnready(limited) && isWrite(verb)) {
       const targets = targetsOf({ verb, request } as AnyRequest);
-      if (this.#unready.hasAny(targets))
-        return this.inTurn(targets, undefined, limited, (_, turn) =>
+      if (this.unready.hasAny(targets))
+        return this.unready.inTurn(targets, undefined, limited, (_, turn) =>
           this.#call(verb, request, turn),
         );
     }
@@ -265,48 +251,13 @@ export class Caller {
   ): Promise<ResponseOf<V>> {
     if (!(request instanceof Promise)) return this.call(verb, request, limited);
     const targets = targetsOf({ verb, request: names } as AnyRequest);
-    return this.inTurn(targets, request, limited, (ready, turn) => this.call(verb, ready, turn));
-  }
-
-  /**
-   * Keeps the place of a call whose write is not ready yet. `send` is called when `ready` has
-   * resolved and the earlier calls for these targets have been sent. It must make its write at
-   * once, with the options that it gets. Later writes to the targets wait until then.
-   */
-  async inTurn<Ready, Options extends TurnOptions, T>(
-    targets: readonly Target[],
-    ready: Ready | Promise<Ready>,
-    options: Options,
-    send: (ready: Ready, options: Options & TurnOptions) => T | Promise<T>,
-  ): Promise<T> {
-    const lined = this.#unready.join(targets);
-    try {
-      const value = await ready;
-      if (!lined.maySend) await lined.turn(options.signal);
-      return send(value, { ...options, hasTurn: true });
-    } finally {
-      lined.leave();
-    }
-  }
-
-  /** As {@link inTurn}, for a call that makes several requests. Later writes wait until it ends. */
-  async inLongTurn<Options extends TurnOptions, T>(
-    targets: readonly Target[],
-    options: Options,
-    run: (options: Options & TurnOptions) => Promise<T>,
-  ): Promise<T> {
-    if (options.hasTurn === true) return run(options);
-    const lined = this.#unready.join(targets);
-    try {
-      if (!lined.maySend) await lined.turn(options.signal);
-      return await run({ ...options, hasTurn: true });
-    } finally {
-      lined.leave();
-    }
+    return this.unready.inTurn(targets, request, limited, (ready, turn) =>
+      this.call(verb, ready, turn),
+    );
   }
 
   #mayFollowUnready({ hasTurn }: TurnOptions): boolean {
-    return !this.#unready.isEmpty && hasTurn !== true;
+    return !this.unready.isEmpty && hasTurn !== true;
   }
 
   #call<V extends Verb>(
@@ -411,8 +362,10 @@ export class Caller {
     const requests = given.map(givenPair);
     if (this.#mayFollowUnready(limited)) {
       const targets = targetsOfAll(requests);
-      if (this.#unready.hasAny(targets))
-        return this.inTurn(targets, requests, limited, (all, turn) => this.#sendAtomic(all, turn));
+      if (this.unready.hasAny(targets))
+        return this.unready.inTurn(targets, requests, limited, (all, turn) =>
+          this.#sendAtomic(all, turn),
+        );
     }
     return await this.#sendAtomic(requests, limited);
   }
@@ -475,15 +428,19 @@ export class Caller {
     const { queue, key } = request;
     if (key === undefined || !this.#keyedInInbox.has(queue))
       return this.call(verb, request, limited);
-    return this.inLongTurn(targetsOf({ verb, request } as AnyRequest), limited, async (turn) => {
-      await this.call("queue.task", { queue, key }, { signal: limited.signal }).catch(
-        (error: unknown) => {
-          // The write itself reports a missing task or queue.
-          if (isTriedAgain(error)) throw error;
-        },
-      );
-      return this.call(verb, request, turn);
-    });
+    return this.unready.inLongTurn(
+      targetsOf({ verb, request } as AnyRequest),
+      limited,
+      async (turn) => {
+        await this.call("queue.task", { queue, key }, { signal: limited.signal }).catch(
+          (error: unknown) => {
+            // The write itself reports a missing task or queue.
+            if (isTriedAgain(error)) throw error;
+          },
+        );
+        return this.call(verb, request, turn);
+      },
+    );
   }
 
   /**
@@ -492,7 +449,7 @@ export class Caller {
    */
   async close(): Promise<void> {
     this.#pushBatches.flush();
-    const isSending = (): boolean => !this.#unready.isEmpty || this.#turns.lines.isAdvancing;
+    const isSending = (): boolean => !this.unready.isEmpty || this.#turns.lines.isAdvancing;
     if (isSending()) await delayInTicks(this.clock, limits.clientCloseWaitMs, isSending);
     this.#isClosed = true;
     this.stopWait.close();
@@ -522,19 +479,19 @@ export class Caller {
     signal?.throwIfAborted();
     const idInDoubt = fullWait?.idInDoubt;
     // An id in doubt is older than those of the writes before it, so later ones cannot rely on it.
-    const isAlone = idInDoubt !== undefined || this.#cannotPipeline(requestId);
+    const isAlone = idInDoubt !== undefined || this.#writeIds.cannotOrder(requestId);
     const write = this.#begin(targets, isAlone, limited, waitMs);
     let id = noId;
     let hasSucceeded = false;
     try {
       const hasWaited = !this.#turns.maybeAdmit(write);
       if (hasWaited) await this.#turns.wait(write);
-      id = idInDoubt ?? this.#newId(requestId, write);
+      id = idInDoubt ?? this.#writeIds.create(requestId, write.lined);
       if (fullWait !== undefined) fullWait.idInDoubt = undefined;
-      const sentId = this.#depart(write, id);
+      const sentId = this.#writeIds.beginAttempt(id, write.lined);
       let response: T;
       try {
-        if (idInDoubt !== undefined && !this.#isKnown(id)) throw idTooOld();
+        if (idInDoubt !== undefined && !this.#writeIds.isKnown(id)) throw idTooOld();
         const untilMs = hasWaited ? this.#attemptEndMs(write, waitMs) : undefined;
         response = await attempt({ requestId: sentId, signal, untilMs });
       } catch (error) {
@@ -548,9 +505,9 @@ export class Caller {
     } catch (error) {
       if (fullWait && hasCode(error, "UNKNOWNOUTCOME") && isNodeFull(error))
         fullWait.idInDoubt = id;
-      throw requestId !== undefined && this.#isKnown(id) ? repeatable(error) : error;
+      throw requestId !== undefined && this.#writeIds.isKnown(id) ? repeatable(error) : error;
     } finally {
-      if (fullWait?.idInDoubt !== id) this.#settle(id);
+      if (fullWait?.idInDoubt !== id) this.#writeIds.settle(id);
       this.#turns.end(write, hasSucceeded);
     }
   }
@@ -568,36 +525,27 @@ export class Caller {
       lacksQuorum = last instanceof TrubaError && last.code === "NOQUORUM";
       // The first refusal makes the channel ask whether its node is ready.
       if (lacksQuorum && last !== error && this.#turns.crowdsOutOthers) return false;
-      const mayPass = isTriedAgain(last) || this.#isOrderUnknown(last, sentId);
-      return mayPass && !(maybeDone && !this.#isKnown(id));
+      const mayPass = isTriedAgain(last) || this.#writeIds.isTooNew(sentId, last);
+      return mayPass && !(maybeDone && !this.#writeIds.isKnown(id));
     };
     const again = (): Promise<T> => {
       // Over HTTP, a browser or proxy may have sent the write more than once.
       const hadNoEffect = lacksQuorum && !maybeDone && this.channel.isUnreliable !== true;
       if (relocate !== undefined && id.number > 0 && hadNoEffect) {
-        this.#settle(id);
-        id.own = this.#ids.next();
-        id.number = this.#ids.last;
+        this.#writeIds.renew(id);
         relocate();
       }
-      sentId = this.#depart(write, id);
+      sentId = this.#writeIds.beginAttempt(id, write.lined);
       return attempt({ requestId: sentId, signal, untilMs: this.#attemptEndMs(write, waitMs) });
     };
     return this.#again(again, error, { signal, endMs, write, mayTry, maybeDone });
-  }
-
-  /** Whether the node cannot check the order of this write. */
-  #cannotPipeline(given: string | undefined): boolean {
-    const { isUnreliable, lacksIdCapacity } = this.channel;
-    if (isUnreliable === true) return true;
-    return given !== undefined && (lacksIdCapacity === true || !mayBeOrdered(given));
   }
 
   /** The targets of the requests, or none if they need no line. */
   #targetsOf(requests: readonly AnyRequest[], { requestId }: WriteOptions): readonly Target[] {
     const { isLossless, isUnreliable } = this.channel;
     // Such a node applies writes as they come, and has only one reason to refuse some for a moment.
-    if (isLossless === true && this.#turns.isIdle && !this.#cannotPipeline(requestId))
+    if (isLossless === true && this.#turns.isIdle && !this.#writeIds.cannotOrder(requestId))
       return noTargets;
     return targetsOfAll(requests, isUnreliable);
   }
@@ -617,50 +565,6 @@ export class Caller {
 
   #attemptEndMs({ endMs }: PendingWrite, waitMs: number): number {
     return Math.min(endMs, this.#endMs(waitMs));
-  }
-
-  #newId(given: string | undefined, { lined }: PendingWrite): WriteId {
-    const hasOwn =
-      this.channel.isLossless !== true &&
-      (given === undefined || (lined.isPipelined && this.supports("writeOrder")));
-    if (given === undefined && !hasOwn) return noId;
-    return {
-      given,
-      own: hasOwn ? this.#ids.next() : undefined,
-      number: hasOwn ? this.#ids.last : 0,
-      sentMs: this.clock.wallMs(),
-      sentLogMs: this.channel.serverNowMs(),
-    };
-  }
-
-  /** Records that an attempt begins, and returns its request id. */
-  #depart({ lined }: PendingWrite, id: WriteId): string | undefined {
-    lined.number = id.number;
-    lined.sent();
-    const { own, given } = id;
-    const needsOrder = own !== undefined && (given !== undefined || lined.hasFollowed);
-    if (!needsOrder || !this.supports("writeOrder")) return given ?? own;
-    return orderedId(own, lined.earlierNumbers(), given);
-  }
-
-  /** Whether the node has returned with an older version or older data, and rejects ordered ids. */
-  #isOrderUnknown(error: unknown, sentId: string | undefined): boolean {
-    if (this.supports("writeOrder") || sentId?.includes(" ") !== true) return false;
-    return isMalformed(error) || hasCode(error, "NOTSUPPORTED");
-  }
-
-  /** Whether the node would recognize a repeat of this write. */
-  #isKnown({ given, own, sentMs, sentLogMs }: WriteId): boolean {
-    // A node of version 0.3.0 expires ids by log time, which jumps if its clock is set forward.
-    return (
-      (given ?? own) !== undefined &&
-      this.clock.wallMs() - sentMs <= repeatMaxMs &&
-      this.channel.serverNowMs() - sentLogMs <= repeatMaxMs
-    );
-  }
-
-  #settle({ number }: WriteId): void {
-    if (number > 0) this.#ids.settle(number);
   }
 
   /**
@@ -737,7 +641,7 @@ export class Caller {
         await this.pause(limits.fullNodeRetryMs, limited?.signal);
       }
     } catch (error) {
-      if (fullWait.idInDoubt !== undefined) this.#settle(fullWait.idInDoubt);
+      if (fullWait.idInDoubt !== undefined) this.#writeIds.settle(fullWait.idInDoubt);
       if (error === lastRejection(refusal)) throw refusal;
       throw fullWait.idInDoubt && error instanceof TrubaError ? unknownOutcome(error) : error;
     }

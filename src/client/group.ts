@@ -259,7 +259,7 @@ export class Group {
         return caller.whileFull(write, onFull, options);
       };
       responses = await (requests instanceof Promise
-        ? caller.inTurn(slotsOf(recorded), requests, options, send)
+        ? caller.unready.inTurn(slotsOf(recorded), requests, options, send)
         : send(requests, options));
     } catch (error) {
       this.#undo(error as Error);

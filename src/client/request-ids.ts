@@ -49,22 +49,6 @@ export class RequestIds {
   }
 }
 
-/**
- * The id of a write that must follow the requests with the `earlier` numbers; see
- * machines/once/request-id.ts. `given` is the id of the program, if there is one.
- */
-export function orderedId(own: string, earlier: readonly number[], given?: string): string {
-  if (given !== undefined) return `${own} ${earlier.join(",") || 0} ${given}`;
-  return earlier.length === 0
-    ? own
-    : `${own} ${earlier.length === 1 ? earlier[0] : earlier.join(",")}`;
-}
-
-/** An id of the program that looks like one of the library cannot be part of an ordered id. */
-export function mayBeOrdered(given: string | undefined): boolean {
-  return given === undefined || !/^"?~/.test(given);
-}
-
 /** Validates a user-supplied request id. Throws TrubaError BADVALUE. */
 export function checkRequestId(id: unknown): void {
   if (typeof id === "string" && /^("[!-~]{1,64}"|[!-~]{1,64})$/.test(id)) return;

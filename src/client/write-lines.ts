@@ -73,13 +73,13 @@ export class WriteLines {
 export class LinedWrite {
   /** Increases in the order of the calls. */
   readonly position: number;
-  /** The number by which later writes name it in their request ids, or 0. */
-  number = 0;
   isSent = false;
   /** Whether its last attempt was sent while an earlier write was in flight. */
   hasFollowed = false;
   /** How many writes in flight it may follow directly. With 0, none may follow it either. */
   readonly #followsMaxCount: number;
+  /** The number by which later writes name it in their request ids, or 0. */
+  #number = 0;
   readonly #lines: Map<Target, Line>;
   readonly #places: readonly Place[];
   #wake: (() => void) | undefined;
@@ -137,7 +137,7 @@ export class LinedWrite {
   earlierNumbers(): number[] {
     const numbers: number[] = [];
     for (const { earlier } of this.#places) {
-      const number = earlier?.write.number ?? 0;
+      const number = earlier === undefined ? 0 : earlier.write.#number;
       if (number > 0 && !numbers.includes(number)) numbers.push(number);
     }
     return numbers;
@@ -156,8 +156,9 @@ export class LinedWrite {
     });
   }
 
-  /** An attempt begins. */
-  sent(): void {
+  /** An attempt begins. `number` is that of the library's request id, if it has one. */
+  sent(number = 0): void {
+    this.#number = number;
     this.isSent = true;
     this.hasFollowed = false;
     for (const { line, earlier } of this.#places) {

@@ -84,6 +84,13 @@ for (const way of ways)
     });
   });
 
+function codeOf(write: Promise<unknown>): Promise<unknown> {
+  return write.then(
+    () => "ok",
+    (error: TrubaError) => error.code ?? error,
+  );
+}
+
 /** A channel whose requests the test answers. */
 function scripted(traits: Partial<Channel> = {}) {
   const clock = new VirtualClock();
@@ -112,19 +119,13 @@ function scripted(traits: Partial<Channel> = {}) {
     { clock, random: new SeededRandom(1) },
     { timeout: 10_000 },
   );
-  const codeOf = (write: Promise<unknown>) =>
-    write.then(
-      () => "ok",
-      (error: TrubaError) => error.code ?? error,
-    );
   return {
     db,
     clock,
     channel,
-    codeOf,
     set: (value: string, options = {}) => codeOf(db.records().set("key", value, options)),
     /** Returns the requests since the last call, and asserts their names. */
-    take(...names: string[]) {
+    take: (...names: string[]) => {
       assert.deepEqual(pluck(sent, "name"), names);
       return sent.splice(0) as [(typeof sent)[0], (typeof sent)[0], (typeof sent)[0]];
     },
@@ -204,7 +205,7 @@ suite("P11: a line of writes", () => {
   });
 
   test("does not retry a patch that a later one has overtaken", async () => {
-    const { db, clock, codeOf, take } = scripted();
+    const { db, clock, take } = scripted();
     const calls = ["[1]", "[2]", "[3]"].map((text) => codeOf(db.document("d").patch(text)));
     const [first, second, third] = take("[1]", "[2]", "[3]");
     await first.fail("OVERLOADED");
@@ -217,7 +218,7 @@ suite("P11: a line of writes", () => {
   });
 
   test("is sent before a later read of its document, and before a close", async () => {
-    const { db, clock, codeOf, take } = scripted({ expectsRestarts: true });
+    const { db, clock, take } = scripted({ expectsRestarts: true });
     const document = db.document("d");
     const calls = [
       document.patch("[1]"),

@@ -42,10 +42,12 @@ function write(i: number): Request {
   return withId(libraryId(i, 1), set("a", `${i}`));
 }
 
-suite("ordered ids (P11)", () => {
-  const after = (number: number, earlier: string, given = ""): Request =>
-    withId(`${libraryId(number, 1)} ${earlier} ${given}`.trimEnd(), set("a", `${number}`));
+/** Write `number` with an ordered id. */
+function after(number: number, earlier: string, given = ""): Request {
+  return withId(`${libraryId(number, 1)} ${earlier} ${given}`.trimEnd(), set("a", `${number}`));
+}
 
+suite("ordered ids (P11)", () => {
   test("P11: a write is refused until each write that it names is applied", () => {
     const replica = new Replica({ indexSeed: 3 });
     assert.equal(codeOf(replica.one(start, after(3, "1,2"))), "OUTOFORDER");

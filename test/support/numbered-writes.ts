@@ -10,7 +10,7 @@ export const slowSchema: StandardSchemaV1<number, number> = {
     version: 1,
     vendor: "test",
     async validate(value: unknown) {
-      for (let left = (Number(value) * 7) % 11; left > 0; left--) await undefined;
+      for (let left = (Number(value) * 7) % 11; left > 0; left--) await Promise.resolve();
       return { value: value as number };
     },
   },
@@ -166,5 +166,9 @@ export class NumberedWrites {
 
 export function assertRising(target: string, numbers: readonly number[]): void {
   const at = numbers.findIndex((number, index) => number <= (numbers[index - 1] ?? -Infinity));
-  assert.equal(at, -1, `${target} is out of order: ${numbers.slice(Math.max(0, at - 3), at + 4)}`);
+  assert.equal(
+    at,
+    -1,
+    `${target} is out of order: ${numbers.slice(Math.max(0, at - 3), at + 4).join()}`,
+  );
 }

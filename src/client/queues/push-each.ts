@@ -26,14 +26,14 @@ export function pushInParts(
   if (requests instanceof Promise) {
     // It is awaited only in the call's turn.
     requests.catch(() => {});
-    return caller.inLongTurn(targets, options, async (turn) =>
+    return caller.unready.inLongTurn(targets, options, async (turn) =>
       pushParts(caller, { queue, parts: partsOf(await requests) }, turn),
     );
   }
   const list = { queue, parts: partsOf(requests) };
   if (list.parts.length === 1 && caller.supports("pushEach"))
     return pushParts(caller, list, options);
-  return caller.inLongTurn(targets, options, (turn) => pushParts(caller, list, turn));
+  return caller.unready.inLongTurn(targets, options, (turn) => pushParts(caller, list, turn));
 }
 
 async function pushParts(

@@ -18,7 +18,7 @@ export function createQueue(
 ): Promise<boolean> {
   if (options.alter !== true) return create(caller, defined, options);
   // Later writes must not come between the create and the alter.
-  return caller.inLongTurn([slotOfName(defined.queue)], options, (turn) =>
+  return caller.unready.inLongTurn([slotOfName(defined.queue)], options, (turn) =>
     create(caller, defined, turn),
   );
 }

@@ -228,7 +228,7 @@ export class Session<In, Out = In> implements AsyncDisposable {
         : Promise.all([encoded, earlier.catch(() => {})]).then(([data]) => data);
     const send = (data: Uint8Array, turn: WriteOptions) => keeper[how](held, data, turn);
     const { recordsCount } = await (ready instanceof Promise
-      ? keeper.caller.inTurn([slotOfName(held.session)], ready, options, send)
+      ? keeper.caller.unready.inTurn([slotOfName(held.session)], ready, options, send)
       : send(ready, options));
     const decoded = await values.decode(await encoded);
     if (how === "replace") Session.forget(this);
