@@ -25,7 +25,7 @@ suite("the style of the repository", () => {
     const lines = [
       "docs/nothing.md",
       "docs/inside/raft.md#nothing",
-      "(P11)",
+      "(P42)",
       "(P4, D99)",
       "DESIGN §4",
       "see node/requests.ts",

@@ -7,6 +7,8 @@ import { type BullMq, type Worker, withTruba } from "../../src/bullmq.ts";
 import { Queue as NativeQueue } from "../../src/client/queues/queue.ts";
 import { open, type Truba, TrubaError } from "../../src/index.ts";
 import { TestNode } from "../client/test-node.ts";
+import { clientOf } from "../client/ways.ts";
+import { TestNode } from "../client/test-node.ts";
 import { clientOf, ways } from "../client/ways.ts";
 import { until } from "../support/checks.ts";
 
@@ -125,10 +127,15 @@ suite("truba/bullmq in trouble", { timeout: 60_000 }, () => {
   });
 
   test("a long addBulk is not repeated if its queue is deleted between two parts", async () => {
-    const queue = new front.Queue("halfway");
+    const node = await TestNode.start();
+    await using _ = { [Symbol.asyncDispose]: () => node.stop() };
+    // A deletion by the same client would wait for the last part (P11).
+    await using own = await clientOf(node, "in process");
+    await using other = await clientOf(node, "in process");
+    const queue = new (withTruba(own).Queue)("halfway");
     await queue.waitUntilReady();
     const jobs = Array.from({ length: 5_000 }, () => ({ name: "a", data: 1 }));
-    const tasks = db.queue(queue.name);
+    const tasks = other.queue(queue.name);
     await Promise.all([
       assert.rejects(queue.addBulk(jobs), { code: "NOQUEUE" }),
       tasks.pop({ wait: "1m" }).then(() => tasks.delete()),
