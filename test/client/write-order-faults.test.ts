@@ -5,6 +5,7 @@ import { must } from "../../src/base/assert.ts";
 import { TrubaError } from "../../src/base/errors.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { Truba } from "../../src/client/truba.ts";
+import { growthRanks } from "../../src/machines/growth.ts";
 import { errorOutcome } from "../../src/machines/outcome.ts";
 import { LocalChannel } from "../../src/node/local-channel.ts";
 import { NumberedWrites } from "../support/numbered-writes.ts";
@@ -28,22 +29,26 @@ const faults: Record<string, Fault> = {
     for (const host of world.hosts) world.network.cut("client", host);
     world.network.healAll();
   },
-  // The node refuses a few writes, and accepts the next ones on the same connection.
+  // The nodes refuse one write in ten, and accept the next ones on the same connection.
   async refusals(world, _host, below) {
     const nodes = world.hosts.map((host) => world.member(host).node);
-    for (let left = 10; left > 0; left--) {
-      const code = must((["LOADING", "OVERLOADED", "NOTLEADER"] as const)[below(3)]);
-      const refusal = { outcome: errorOutcome(code, "for a moment"), admits: 0 as const };
-      for (const { partitions, documents } of nodes) {
-        for (const partition of partitions) partition.setRefusal(refusal);
-        documents.refusal = new TrubaError(code, "for a moment");
+    for (const code of ["LOADING", "OVERLOADED", "NOTLEADER"] as const) {
+      const refusal = {
+        outcome: errorOutcome(code, "for a moment"),
+        get admits() {
+          return below(10) === 0 ? growthRanks.none : growthRanks.data;
+        },
+      };
+      for (const { partitions } of nodes) for (const each of partitions) each.setRefusal(refusal);
+      for (let leftMs = 300; leftMs > 0; leftMs--) {
+        const error = below(10) === 0 ? new TrubaError(code, "for a moment") : undefined;
+        for (const { documents } of nodes) documents.refusal = error;
+        await world.pass(1);
       }
-      await world.pass(1 + below(4));
-      for (const { partitions, documents } of nodes) {
-        for (const partition of partitions) partition.setRefusal(undefined);
-        documents.refusal = undefined;
-      }
-      await world.pass(below(40));
+    }
+    for (const { partitions, documents } of nodes) {
+      for (const partition of partitions) partition.setRefusal(undefined);
+      documents.refusal = undefined;
     }
   },
   stop: (world, host, below) => world.restart(host, "stop", below(1_000)),
