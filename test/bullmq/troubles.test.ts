@@ -7,8 +7,6 @@ import { type BullMq, type Worker, withTruba } from "../../src/bullmq.ts";
 import { Queue as NativeQueue } from "../../src/client/queues/queue.ts";
 import { open, type Truba, TrubaError } from "../../src/index.ts";
 import { TestNode } from "../client/test-node.ts";
-import { clientOf } from "../client/ways.ts";
-import { TestNode } from "../client/test-node.ts";
 import { clientOf, ways } from "../client/ways.ts";
 import { until } from "../support/checks.ts";
 

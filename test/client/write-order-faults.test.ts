@@ -102,9 +102,9 @@ suite("P11: every target sees rising numbers", () => {
             const staysOnNode = hosts.length === 1 || isEmbedded || where.includes("gateway");
             const writes = await new NumberedWrites(db, staysOnNode ? /^$/ : /patch/).prepare();
             const victims = isEmbedded ? hosts.slice(1) : hosts;
-            let isOver = false;
+            const end = new AbortController();
             const load = (async () => {
-              while (!isOver) {
+              while (!end.signal.aborted) {
                 for (let left = below(4); left > 0 && writes.pendingCount < 200; left--)
                   void writes.call(below(1_000));
                 await world.pass(below(10) === 0 ? below(300) : below(3));
@@ -117,7 +117,7 @@ suite("P11: every target sees rising numbers", () => {
               await fault(world, must(victims[below(victims.length)]), below);
               await world.pass(1_500);
             }
-            isOver = true;
+            end.abort();
             await load;
             await writes.assertOrdered();
             assert.ok(writes.callsCount > 500, `${writes.callsCount} calls`);

@@ -27,23 +27,25 @@ async function underLoad(
 ): Promise<void> {
   const random = new SeededRandom(seed);
   let endedCount = 0;
-  let isOver = false;
+  const load = { isOver: false, isFull: false };
   const callers = Array.from({ length: 64 }, async () => {
-    for (; !isOver; endedCount++) {
+    for (; !load.isOver; endedCount++) {
       await call(random.u32());
-      // Calls also begin during an outage, and the data stays small.
-      await sleep(random.u32() % 60);
+      // All 64 are in flight when a fault begins. At other times, pauses keep the data small.
+      if (!load.isFull) await sleep(random.u32() % 200);
     }
   });
-  const progress = (): Promise<void> => {
-    const wanted = endedCount + 200;
-    return eventually(() => endedCount >= wanted);
+  const progress = async (): Promise<void> => {
+    const wanted = endedCount + 300;
+    load.isFull = true;
+    await eventually(() => endedCount >= wanted);
+    load.isFull = false;
   };
   try {
     await progress();
     await faults(progress);
   } finally {
-    isOver = true;
+    load.isOver = true;
     await Promise.all(callers);
   }
 }
