@@ -162,7 +162,7 @@ export class Caller {
   readonly stopWait: StopWait;
   readonly isolation: Isolation;
   readonly runIds: RunIds;
-  readonly unready = new UnreadyCalls();
+  readonly unready: UnreadyCalls;
   readonly #timeoutMs: number;
   readonly #pushLimits: PushLimits;
   readonly #pushBatches = new PushBatches({
@@ -200,6 +200,7 @@ export class Caller {
     this.#pushLimits = new PushLimits(parts);
     this.#ids = new RequestIds(parts.random);
     this.#writeIds = new WriteIds(this.#ids, parts);
+    this.unready = new UnreadyCalls(parts);
     this.#turns = new WriteTurns(parts);
     this.#backoff = new Backoff(parts.random, limits.clientRetryMinMs, limits.clientRetryMaxMs);
   }
@@ -428,19 +429,17 @@ export class Caller {
     const { queue, key } = request;
     if (key === undefined || !this.#keyedInInbox.has(queue))
       return this.call(verb, request, limited);
-    return this.unready.inLongTurn(
-      targetsOf({ verb, request } as AnyRequest),
-      limited,
-      async (turn) => {
-        await this.call("queue.task", { queue, key }, { signal: limited.signal }).catch(
-          (error: unknown) => {
-            // The write itself reports a missing task or queue.
-            if (isTriedAgain(error)) throw error;
-          },
-        );
-        return this.call(verb, request, turn);
-      },
-    );
+    const send = async (_: unknown, turn: TurnOptions): Promise<ResponseOf<V>> => {
+      await this.call("queue.task", { queue, key }, { signal: limited.signal }).catch(
+        (error: unknown) => {
+          // The write itself reports a missing task or queue.
+          if (isTriedAgain(error)) throw error;
+        },
+      );
+      return this.call(verb, request, turn);
+    };
+    const targets = targetsOf({ verb, request } as AnyRequest);
+    return this.unready.inTurn(targets, undefined, limited, send, () => true);
   }
 
   /**

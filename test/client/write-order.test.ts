@@ -178,6 +178,42 @@ suite("P11: a line of writes", () => {
     assert.deepEqual(await Promise.all(calls), ["UNKNOWNOUTCOME", "NOCONNECTION", "ok"]);
   });
 
+  test("rejects a write at its timeout if the schema of an earlier call hangs", async () => {
+    const { db, clock, set, take } = scripted();
+    const never = new Promise<never>(() => {});
+    const validate = () => never;
+    const hanging = { "~standard": { version: 1 as const, vendor: "test", validate } };
+    void db.records({ schema: hanging }).set("key", 1);
+    let code: unknown;
+    void set("b").then((ended) => (code = ended));
+    await clock.advance(9_000);
+    assert.equal(code, undefined);
+    await clock.advance(1_100);
+    assert.equal(code, "NOCONNECTION");
+    take();
+  });
+
+  test("waits for a call of several requests for as long as that takes", async () => {
+    const { db, clock, take } = scripted();
+    const queue = db.queue("q");
+    const calls = [queue.create({ alter: true }), queue.pause()].map(codeOf);
+    for (const name of ["queue.create", "queue.alter", "queue.pause"]) {
+      await clock.advance(8_000);
+      await take(name)[0].succeed();
+    }
+    assert.deepEqual(await Promise.all(calls), ["ok", "ok"]);
+  });
+
+  test("over HTTP, holds one task group and no other push", async () => {
+    const { db, clock, take } = scripted({ isUnreliable: true });
+    for (const options of [{}, {}, { group: "a" }, { group: "b" }, { group: "a" }]) {
+      void db.queue("q").push("x", options);
+      await clock.advance(0);
+    }
+    await take(...upTo(4).map(() => "queue.push"))[2].succeed();
+    take("queue.push");
+  });
+
   test("does not time out while it advances", async () => {
     const { clock, set, take } = scripted({ isUnreliable: true });
     const calls = upTo(5).map((number) => set(`${number}`));

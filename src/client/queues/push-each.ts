@@ -9,6 +9,7 @@ import { slotOfName } from "../../slots/slots.ts";
 import type { Caller, TurnOptions, WriteOptions } from "../caller.ts";
 import { refusalOf } from "../group.ts";
 import { notSupported } from "../older-server.ts";
+import { whenReady } from "../values.ts";
 import { PushEachError } from "./push-each-error.ts";
 import type { PushRequest } from "./push-items.ts";
 import { checkItems } from "./push-limits.ts";
@@ -22,18 +23,17 @@ export function pushInParts(
   { queue, requests }: { queue: string; requests: PushRequest[] | Promise<PushRequest[]> },
   options: WriteOptions,
 ): Promise<Pushed[]> {
-  const targets = [slotOfName(queue)];
-  if (requests instanceof Promise) {
-    // It is awaited only in the call's turn.
-    requests.catch(() => {});
-    return caller.unready.inLongTurn(targets, options, async (turn) =>
-      pushParts(caller, { queue, parts: partsOf(await requests) }, turn),
-    );
-  }
-  const list = { queue, parts: partsOf(requests) };
-  if (list.parts.length === 1 && caller.supports("pushEach"))
-    return pushParts(caller, list, options);
-  return caller.unready.inLongTurn(targets, options, (turn) => pushParts(caller, list, turn));
+  const parts = whenReady(requests, partsOf);
+  const isLong = (ready: readonly unknown[]) => ready.length > 1 || !caller.supports("pushEach");
+  if (!(parts instanceof Promise) && !isLong(parts))
+    return pushParts(caller, { queue, parts }, options);
+  return caller.unready.inTurn(
+    [slotOfName(queue)],
+    parts,
+    options,
+    (ready, turn) => pushParts(caller, { queue, parts: ready }, turn),
+    isLong,
+  );
 }
 
 async function pushParts(

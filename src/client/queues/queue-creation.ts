@@ -18,9 +18,8 @@ export function createQueue(
 ): Promise<boolean> {
   if (options.alter !== true) return create(caller, defined, options);
   // Later writes must not come between the create and the alter.
-  return caller.unready.inLongTurn([slotOfName(defined.queue)], options, (turn) =>
-    create(caller, defined, turn),
-  );
+  const send = (_: unknown, turn: CreateOptions & TurnOptions) => create(caller, defined, turn);
+  return caller.unready.inTurn([slotOfName(defined.queue)], undefined, options, send, () => true);
 }
 
 async function create(
