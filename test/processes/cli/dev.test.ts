@@ -74,6 +74,11 @@ suite("truba dev", { skip: notBuilt || noTerminal }, () => {
       await db.queue("reminders").delete();
       assert.equal(await orders.result(id, patience), "shipped");
     }
+    // The shop is another process, so it hears of the deletion in its own time.
+    await eventually(
+      () => terminal.output.includes('"reminders"'),
+      () => terminal.output,
+    );
     terminal.type("\u0003");
     assert.equal(await terminal.ended(), 0, terminal.output);
     assert.match(terminal.output, /Ctrl-C\.\s+shop \| .*"reminders".*\s+\^C$/);

@@ -209,6 +209,6 @@ suite("truba serve on a directory that is in use", { skip: notBuilt }, () => {
     using directory = new TemporaryDirectory();
     writeFileSync(join(directory.path, "letter.txt"), "Dear Ada");
     await using server = await ServerProcess.start({ data: directory.path });
-    assert.match(server.stderr, /"others":\["letter.txt"\].*files that do not belong to Truba/);
+    await server.logs(/"others":\["letter.txt"\].*files that do not belong to Truba/);
   });
 });

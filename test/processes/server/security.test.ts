@@ -84,7 +84,7 @@ suite("listening beyond loopback", { skip: notBuilt }, () => {
     async () => {
       const settings = tokensYaml(tokenOf("write", randomUUID()));
       await using server = await ServerProcess.start({ settings, ...onWildcard });
-      assert.match(server.stderr, /tokens and data are sent unencrypted/);
+      await server.logs(/tokens and data are sent unencrypted/);
       assert.equal(await pingInside(server), "-NOAUTH Authentication required.\r\n");
     },
   );
@@ -94,7 +94,7 @@ suite("listening beyond loopback", { skip: notBuilt }, () => {
     { skip },
     async () => {
       await using server = await ServerProcess.start({ ...onWildcard, flags: ["--insecure"] });
-      assert.match(server.stderr, /can read and write all data/);
+      await server.logs(/can read and write all data/);
       assert.equal(await pingInside(server), "+PONG\r\n");
     },
   );

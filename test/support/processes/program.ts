@@ -7,6 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { must } from "../../../src/base/assert.ts";
 import { main } from "../build.ts";
+import { eventually } from "../checks.ts";
 import { Deadline } from "../durations.ts";
 import { Client } from "./client.ts";
 import { freePort, TemporaryDirectory } from "../resources.ts";
@@ -218,6 +219,14 @@ export class ServerProcess implements AsyncDisposable {
 
   get stderr(): string {
     return this.#running.stderr;
+  }
+
+  /** Waits for a line of the log. It has its own pipe, so it can arrive after "ready". */
+  logs(pattern: RegExp): Promise<void> {
+    return eventually(
+      () => pattern.test(this.stderr),
+      () => `the log does not match ${pattern}:\n${this.stderr}`,
+    );
   }
 
   get ended(): Promise<Ended> {
