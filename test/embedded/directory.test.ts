@@ -87,6 +87,7 @@ suite("an open data directory", { skip }, () => {
     await using owner = await place.open();
     await using other = await place.open();
     fs.renameSync(place.data, join(place.path, "old"));
+    await sleep(limits.ownerSyncCheckMs + 3);
     const pushing = owner.queue("default").push("late");
     await until(() => /no longer holds a database/.test(place.lines.join()));
     assert.equal(fs.existsSync(place.data), false);
