@@ -164,9 +164,10 @@ export class GroupRecords<In> {
    */
   set(key: string, value: In, options?: SetOptions): Later<{ readonly version: number }> {
     const given = optionsOf(options, conditionNames, "set in a group");
+    const placed = recordKey(key);
     const encoded = this.#definition.values.encode(value);
     const request = whenReady(encoded, (bytes) => setRequest(key, bytes, given));
-    return this.#record({ verb: "record.set", request, key: recordKey(key) });
+    return this.#record({ verb: "record.set", request, key: placed });
   }
 
   /**

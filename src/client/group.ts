@@ -122,7 +122,7 @@ export class Group {
     const leases = leasesOf(task);
     if (result === undefined) return this.#settle(task, "queue.ack", leases);
     const request = Task.encodeResult(task, result).then((bytes) => ({ ...leases, result: bytes }));
-    // The commit reports a rejection, unless the callback throws first.
+    // `#settle` may throw before it records the request.
     request.catch(() => {});
     this.#settle(task, "queue.ack", request);
   }
@@ -225,6 +225,8 @@ export class Group {
   }
 
   readonly #record: RecordOne = (one) => {
+    // The commit reports a rejection, unless the callback throws first.
+    if (one.request instanceof Promise) one.request.catch(() => {});
     if (!this.#open)
       throw new TrubaError(
         "CLOSED",

@@ -5,11 +5,13 @@
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import { before, suite, test } from "node:test";
+import { setImmediate } from "node:timers/promises";
 import { z } from "zod";
 import { must } from "../../src/base/assert.ts";
 import type { TrubaError } from "../../src/base/errors.ts";
 import { queue, records, session } from "../../src/client/definitions.ts";
 import type { Group } from "../../src/client/group.ts";
+import { workflow } from "../../src/client/workflows/definition.ts";
 import { until } from "../support/checks.ts";
 import { noTasks, suiteWorld, ways } from "./ways.ts";
 
@@ -153,6 +155,26 @@ for (const way of ways) {
         /cannot add to an atomic group after its callback has returned/,
       );
       assert.deepEqual(await db.queue(jobs).count(), noTasks);
+    });
+
+    test("a failed callback leaves no unhandled rejection of an asynchronous schema", async () => {
+      const schema = z.string().refine(async () => false);
+      const operations: ((group: Group) => unknown)[] = [
+        (group) => group.queue("checked", { schema }).push("x"),
+        (group) => group.records(records({ schema })).set("key", "x"),
+        (group) => group.records(records({ schema })).set(5 as never, "x"),
+        (group) => group.sessions(session("checked", { record: schema })).start("x"),
+        (group) => group.workflows(workflow("checked", { input: schema })).start("x"),
+      ];
+      for (const operation of operations) {
+        const failing = (group: Group): void => {
+          operation(group);
+          throw new Error("mine");
+        };
+        await assert.rejects(here.db.atomic(failing), /mine|the key of a record is 5/);
+        // An unhandled rejection fails the test by then.
+        await setImmediate();
+      }
     });
   });
 }

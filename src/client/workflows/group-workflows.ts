@@ -35,7 +35,7 @@ export class GroupWorkflows<Types extends WorkflowTypes> {
   start(...[input, options]: ValueArguments<Types["input"]["in"], NewRunOptions>): Later<Started> {
     const given = optionsOf(options, newRunNames, "start in a group");
     const { id = given.group } = given;
-    const request = reportedByCommit(startRequest(this.#definition, input, given));
+    const request = startRequest(this.#definition, input, given);
     const key = id === undefined ? id : { text: id, of: "run" };
     return this.#record({ verb: "workflow.start", request, key });
   }
@@ -55,13 +55,7 @@ export class GroupWorkflows<Types extends WorkflowTypes> {
   ): void {
     optionsOf(options, { start: true }, "signal in a group");
     const start = options?.start;
-    const request = reportedByCommit(signalRequest(this.#definition, { id, name, start }, value));
+    const request = signalRequest(this.#definition, { id, name, start }, value);
     this.#record({ verb: "workflow.signal", request, key: { text: id, of: "run" } });
   }
-}
-
-/** Avoids an unhandled rejection if the callback throws before the commit awaits the request. */
-function reportedByCommit<Request>(request: Promise<Request>): Promise<Request> {
-  request.catch(() => {});
-  return request;
 }
