@@ -42,7 +42,7 @@ interface Gap {
   /** Why the last attempt to become the owner has failed. */
   error?: unknown;
   warning?: string;
-  restoringRecord?: string;
+  startingRecord?: string;
 }
 
 export class SharedFolder {
@@ -82,7 +82,7 @@ export class SharedFolder {
   /**
    * Resolves when the directory has an owner. Rejects with the errors of `Node.open`, or after
    * `timeoutMs` with DATALOCKED, or with NOCONNECTION if this process is only a client. It
-   * waits for as long as an owner restores, and up to `archiveMaxMs` for an archive that is in use.
+   * waits for as long as an owner starts, and up to `archiveMaxMs` for an archive that is in use.
    */
   async open(timeoutMs: number, archiveMaxMs = 0): Promise<void> {
     const { clock, own } = this.#parts;
@@ -183,14 +183,14 @@ export class SharedFolder {
       }
       if (gap.error instanceof ArchiveLocked) throw gap.error;
       if (gap.error !== undefined && !hasCode(gap.error, "DATALOCKED")) throw gap.error;
-      const record = directory.restoringRecord;
-      if (record !== undefined && record !== gap.restoringRecord && !this.#hasOpened) {
+      const record = directory.startingRecord;
+      if (record !== undefined && record !== gap.startingRecord && !this.#hasOpened) {
         // Only a heartbeat extends the wait, since the owner may be dead or paused.
-        gap.restoringRecord = record;
+        gap.startingRecord = record;
         endMs = nowMs + Math.max(maxMs, maxMs > 0 ? 3 * limits.ownerHeartbeatMs : 0);
-        this.#maybeWarn(restoring(directory));
+        this.#maybeWarn(stillStarting(directory));
       }
-      if (nowMs >= endMs && record !== undefined) throw restoring(directory);
+      if (nowMs >= endMs && record !== undefined) throw stillStarting(directory);
       if (nowMs >= endMs)
         throw hasCode(gap.error, "DATALOCKED")
           ? notShared(directory, gap.error)
@@ -232,12 +232,12 @@ export class SharedFolder {
 }
 
 function notShared(directory: SharedDirectory, locked: unknown): TrubaError {
-  const text = `${errorText(locked)}, which does not share it, or is still starting; every process must open it with { shared: true }, or connect to the address of a server`;
+  const text = `${errorText(locked)}, which does not share it; every process must open it with { shared: true }, or connect to the address of a server`;
   return new TrubaError("DATALOCKED", directory.unreachableText ?? text);
 }
 
-function restoring({ path, ownerText }: SharedDirectory): TrubaError {
-  const text = `the owner of data directory "${path}" (${ownerText}) has not finished taking over its archive`;
+function stillStarting({ path, ownerText }: SharedDirectory): TrubaError {
+  const text = `the owner of data directory "${path}" (${ownerText}) has not finished starting`;
   return new TrubaError("NOCONNECTION", text);
 }
 

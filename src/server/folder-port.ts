@@ -33,12 +33,10 @@ export async function ownFolder(parts: OwnerParts): Promise<Ownership> {
   const { directory, environment, options, settings } = parts;
   const { logger } = environment;
   const files = new NodeFileSystem(undefined, logger, { isShared: true });
-  const onWaiting = (): void => files.lockOf(directory.path)?.noteRestoring(true);
-  const archive = options.archive && { ...options.archive, onWaiting };
   const node = await Node.open(
     { ...environment, files },
     // It must not matter which process wins, and some may still run an older version.
-    { ...options, archive, dataDirectory: directory.path, keepsLevel: true },
+    { ...options, dataDirectory: directory.path, keepsLevel: true },
   );
   const facts = { partitions: node.identity.partitions, log: options.log?.database.name, settings };
   const commands = new CommandIndex([
@@ -50,12 +48,12 @@ export async function ownFolder(parts: OwnerParts): Promise<Ownership> {
     ),
   ]);
   const port = new ClientPort(embeddedContext({ node, logger }), commands);
-  const listener = new SharedListener(must(files.lockOf(directory.path)));
-  await port.listen(listener, directory.address).catch(async (error: unknown) => {
+  const lock = must(files.lockOf(directory.path));
+  await port.listen(new SharedListener(lock), directory.address).catch(async (error: unknown) => {
     await node.stop();
     throw error;
   });
-  if (archive !== undefined) files.lockOf(directory.path)?.noteRestoring(false);
+  lock.noteServing();
   const others = parts.openPorts?.(node);
   const stop = async (): Promise<void> => {
     await node.finishWork(limits.closeGraceMs);

@@ -12,6 +12,7 @@ import { withLimits } from "../../simulator/cluster/small-limits.ts";
 import { maxLevel } from "../../src/base/feature-level.ts";
 import { limits } from "../../src/base/limits.ts";
 import { silentLogger } from "../../src/base/logger.ts";
+import { SharedListener } from "../../src/base/ownership/shared-listener.ts";
 import { connect, type EmbeddedTruba, open, type OpenOptions, session } from "../../src/index.ts";
 import { Node } from "../../src/node/node.ts";
 import { Gate, pluck, refusal, until } from "../support/checks.ts";
@@ -68,6 +69,26 @@ suite("a shared directory", () => {
     await pushing;
     assert.equal((await next.queue("default").count()).waiting, 1);
   });
+
+  for (const shared of [true, "client"] as const)
+    test(`open waits beyond its timeout for an owner that is slow to start, with shared: ${shared}`, async (t) => {
+      using folder = new Folder();
+      const [locked, mayServe] = [new Gate(), new Gate()];
+      const listen = Reflect.get(SharedListener.prototype, "listen");
+      const late: typeof listen = async function (this: SharedListener, ...given) {
+        locked.open();
+        await mayServe.opened;
+        return listen.apply(this, given);
+      };
+      t.mock.method(SharedListener.prototype, "listen", late);
+      const owning = folder.open();
+      await locked.opened;
+      const opening = folder.open({ shared, timeout: "1s" });
+      await Promise.race([opening, sleep(1_500)]).finally(() => mayServe.open());
+      await using _ = await owning;
+      await using second = await opening;
+      assert.deepEqual(await second.queue("default").count(), noTasks);
+    });
 
   test("DATALOCKED names the option, whichever side lacks it", async () => {
     using folder = new Folder();

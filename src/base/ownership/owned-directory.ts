@@ -107,6 +107,7 @@ export class OwnedDirectory implements DirectoryLock {
       socket = new ClaimSocket(claimant, former.number + 1, isShared);
       await socket.ensure();
       const claim = Claim.after(claimant, former);
+      if (isShared) claim.beat({ restoring: true });
       owned = new OwnedDirectory({ claimant, inode, locks, socket, claim, timing });
       owned.check();
       claim.removeFormer();
@@ -179,8 +180,8 @@ export class OwnedDirectory implements DirectoryLock {
   }
 
   /** See `Owner.restoring`. */
-  noteRestoring(restoring: boolean): void {
-    if (this.isHeld) this.#parts.claim.beat({ restoring });
+  noteServing(): void {
+    if (this.isHeld) this.#parts.claim.beat({ restoring: false });
   }
 
   async keepOwnerJson(): Promise<void> {

@@ -32,7 +32,7 @@ export interface Owner {
   readonly address?: string;
   /** The real path that belongs to `address`. A copy of the directory must not lead there. */
   readonly directory?: string;
-  /** It will share the directory once it has taken over its archive, which may take long. */
+  /** It will share the directory once it has started. A replay or a restore may take long. */
   readonly restoring?: boolean;
   readonly released?: boolean;
 }

@@ -47,8 +47,8 @@ export class SharedDirectory {
     return `data directory "${this.path}" cannot hold a socket, so its owner (${this.ownerText}) listens at ${address}, which this process cannot reach; run both as one user with one temporary directory, or use another file system`;
   }
 
-  /** The record of an owner that is restoring. It changes with each heartbeat. */
-  get restoringRecord(): string | undefined {
+  /** The record of an owner that is starting. It changes with each heartbeat. */
+  get startingRecord(): string | undefined {
     const { owner, text } = attempt(() => highestClaim(this.path)) ?? {};
     return owner?.restoring === true && owner.released !== true ? text : undefined;
   }

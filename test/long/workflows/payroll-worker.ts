@@ -3,11 +3,7 @@ import { loadLibrary } from "../../support/build.ts";
 
 const truba = await loadLibrary();
 const [directory = "", bank = ""] = process.argv.slice(2);
-// On a busy machine, the other worker may take longer to start than `open` waits for it.
-const db = await truba.open(directory, { shared: true }).catch((error: unknown) => {
-  if (!(error instanceof truba.TrubaError) || error.code !== "DATALOCKED") throw error;
-  return truba.open(directory, { shared: true });
-});
+const db = await truba.open(directory, { shared: true });
 
 async function request(action: string, person: string, key: string): Promise<string> {
   const query = new URLSearchParams({ person, key, pid: String(process.pid) });
