@@ -47,7 +47,9 @@ function wrongAttempts({ job, queue, end, lines, isCalm }: JobStory): string | u
       return "Q50: a loss has used up an attempt";
   }
   if (!isCalm) return undefined;
-  if (countOf(lines, "crashed") > (maxLosses ?? maxDeliveries - 1) + 1)
+  const survived = maxLosses ?? maxDeliveries - 1;
+  const forgiven = survived === 1 ? 1 : 0;
+  if (countOf(lines, "crashed") > survived + forgiven + 1)
     return "Q50: it has crashed too many processes";
   if (job.kind === "failing" && maxLosses !== undefined && end.reason !== failureOf(job))
     return "it has died of another task's crash";

@@ -164,6 +164,12 @@ export const featureLevels = {
 
   /** A request id can name the earlier writes that must be applied first. */
   writeOrder: 5,
+  /** The repeat after a first loss runs beside other work, and its own loss is forgiven. */
+  forgivenLoss: 5,
+  /** A purge also drops the tasks that return because their holder is gone. */
+  purgedLosses: 5,
+  /** An event stream marks its last item. Depends on the node's version, not on the cluster's level. */
+  stoppedEvent: 5,
 } as const satisfies Record<string, Level>;
 
 export type Feature = keyof typeof featureLevels;

@@ -7,6 +7,7 @@ import { delay } from "../../src/base/time/clock.ts";
 import { Truba } from "../../src/client/truba.ts";
 import { queue, session } from "../../src/index.ts";
 import type { Owner } from "../../src/machines/owner.ts";
+import { LocalChannel } from "../../src/node/local-channel.ts";
 import { keepAlive } from "../support/node-builder.ts";
 import { never, WorkerProcess } from "./workflows/random/random-process.ts";
 import { sampleWorld } from "./workflows/stored-workflow.ts";
@@ -36,8 +37,9 @@ async function farm(t: TestContext, settings: { maxDeliveries: number } = oneLos
     warn: (_: object, text: string) => void seen.warnings.push(text),
   };
   const random = new SeededRandom(3);
-  /** Returns a function that kills the process. A supervisor restarts it. */
-  const start = (program: Program): (() => void) => {
+  let crashLatest: (() => void) | undefined;
+  /** A supervisor restarts the process after a crash. */
+  const start = (program: Program): void => {
     const process = new WorkerProcess(node, clock, { delivered() {}, write: (_, send) => send() });
     processes.add(process);
     const crash = (): void => {
@@ -53,7 +55,7 @@ async function farm(t: TestContext, settings: { maxDeliveries: number } = oneLos
       crash();
       return never();
     });
-    return crash;
+    crashLatest = crash;
   };
   return {
     ...seen,
@@ -63,12 +65,25 @@ async function farm(t: TestContext, settings: { maxDeliveries: number } = oneLos
     b,
     orders,
     start,
-    /** Starts the program, and kills it once, so that all of its work is suspect. */
-    async startAndKill(program: Program) {
-      const crash = start(program);
-      await clock.advance(10);
-      crash();
+    /** Starts the program, and kills it. After two kills, all of its work is suspect. */
+    async startAndKill(program: Program, kills = 2) {
+      start(program);
+      for (let i = 0; i < kills; i++) {
+        await clock.advance(i === 0 ? 10 : 110);
+        crashLatest?.();
+      }
       seen.started.length = 0;
+    },
+    /** Makes suspects of the tasks of `b`, which return after a second. */
+    async loseTwice() {
+      for (let i = 0; i < 2; i++) {
+        const channel = new LocalChannel(node, clock, () => Promise.resolve());
+        const demand = { queue: "b", credit: 9, leaseMs: 1_000, isolates: true };
+        const subscription = channel.tasks(demand, { items() {}, ended() {} });
+        await clock.advance(1);
+        subscription.close();
+        if (i === 0) await channel.close();
+      }
     },
     async [Symbol.asyncDispose]() {
       for (const process of processes) process.kill();
@@ -87,6 +102,39 @@ function allWorkers(concurrency: number): Program {
     });
   };
 }
+
+suite("one loss is no evidence against work", () => {
+  for (const settings of [oneLoss, { maxDeliveries: 2 }])
+    test(`Q68: after one kill, all work is repeated together, with ${JSON.stringify(settings)}`, async (t) => {
+      await using it = await farm(t, settings);
+      await it.a.pushMany(Array<string>(4).fill("good 1000"));
+      for (let i = 0; i < 4; i++) await it.orders.start("good 1000");
+      await it.startAndKill(allWorkers(4), 1);
+      await it.clock.advance(1_200);
+      assert.deepEqual([it.done.length, it.warnings], [8, []]);
+    });
+
+  test("Q69: only the loss of the first repeat is forgiven, and the task records it", async (t) => {
+    await using it = await farm(t, { maxDeliveries: 2 });
+    await it.a.push("bad 5");
+    it.start(allWorkers(1));
+    await it.clock.advance("5s");
+    await it.orders.start("bad 6");
+    await it.clock.advance("5s");
+    assert.deepEqual(it.started, ["bad 5", "bad 5", "bad 5", "bad 6", "bad 6", "bad 6"]);
+    const [dead] = await it.a.peek({ state: "dead" });
+    assert.deepEqual([dead?.deliveries, dead?.failures?.length], [2, 3]);
+    assert.equal((await it.orders.list({ state: "dead" })).length, 1);
+  });
+
+  test("with isolate: false, no loss is forgiven", async (t) => {
+    await using it = await farm(t, { maxDeliveries: 2 });
+    await it.a.push("bad 5");
+    it.start((db, work) => db.queue("a").work({ isolate: false }, (task) => work(task.text())));
+    await it.clock.advance("5s");
+    assert.deepEqual([it.started.length, (await it.a.count()).dead], [2, 1]);
+  });
+});
 
 suite("work that keeps losing its worker runs alone", () => {
   test("suspects that arrive one after another hold other work up for about a minute", async (t) => {
@@ -127,14 +175,14 @@ suite("work that keeps losing its worker runs alone", () => {
         Array(3).fill("its worker crashed or lost its connection"),
       );
       const crashes = it.started.filter((text) => text === bad).length;
-      assert.ok(crashes <= 9 * Math.max(2, settings.maxDeliveries));
+      assert.ok(crashes <= 9 * Math.max(3, settings.maxDeliveries));
       assert.match(it.warnings.join(), /pause so that task \d+ of queue "a" runs alone/);
     });
 
   test("Q69: a suspect survives the crash of a neighbour for which it waits", async (t) => {
     await using it = await farm(t);
     await it.b.push("good 50");
-    await it.b.pop({ lease: "1s" });
+    await it.loseTwice();
     await it.a.push("bad 5000");
     it.start(allWorkers(1));
     await it.clock.advance("20s");
@@ -158,7 +206,7 @@ suite("work that keeps losing its worker runs alone", () => {
   test("a neighbour that runs for hours holds up only the first suspect", async (t) => {
     await using it = await farm(t);
     await it.b.pushMany(["good 1", "good 2", "good 3"]);
-    await it.b.popMany(3, { lease: "1s" });
+    await it.loseTwice();
     await it.a.push(`good ${hourMs}`);
     it.start(allWorkers(1));
     await it.clock.advance("59s");
@@ -204,7 +252,7 @@ suite("work that keeps losing its worker runs alone", () => {
     await using it = await farm(t);
     await it.orders.start("");
     await it.b.push("good 1");
-    await it.b.pop({ lease: "1s" });
+    await it.loseTwice();
     it.start((db, work) => {
       db.queue("b").work((task) => work(task.text()));
       db.sessions("order").handle(() => work("good 400").then(() => ({ replace: "" })));
@@ -251,7 +299,7 @@ suite("work that keeps losing its worker runs alone", () => {
     test(`a waiting suspect does not start after the ${how} in its queue`, async (t) => {
       await using it = await farm(t);
       await it.b.push("good 1", { expiry: how === "expiry" ? "3s" : "1h" });
-      await it.b.pop({ lease: "1s" });
+      await it.loseTwice();
       await it.a.push("good 4000");
       it.start(allWorkers(1));
       await it.clock.advance("2s");
@@ -265,7 +313,7 @@ suite("work that keeps losing its worker runs alone", () => {
     test(`a worker's ${how} returns its waiting suspect, and the others resume`, async (t) => {
       await using it = await farm(t);
       await it.b.push("good 1");
-      await it.b.pop({ lease: "1s" });
+      await it.loseTwice();
       await it.a.push(`good ${hourMs}`);
       it.start((db, work) => {
         db.queue("a").work({ concurrency: 2 }, (task) => work(task.text()));

@@ -12,7 +12,7 @@ import { countingRecord, tailOf } from "./history-parts.ts";
 import { laneName } from "./lanes.ts";
 import { dueAfter, kindDelayMs, useKindDelay, notHandled } from "./repeat-time.ts";
 import { sessionIdText } from "./session-id.ts";
-import { type SessionLoss, countLoss, isSuspect } from "./session-losses.ts";
+import { type SessionLoss, countLoss, hasOnlyOneLoss, isSuspect } from "./session-losses.ts";
 import type { RecordsSize } from "./session-notes.ts";
 import type { SessionTables } from "./session-read.ts";
 import {
@@ -211,10 +211,13 @@ export class SessionLifecycle {
     return this.#postpone(session, afterMs, moment);
   }
 
-  /** Ends a delivery whose owner is gone. A provisional one has not begun, and does not count. */
+  /** Ends a delivery whose owner is gone. A provisional one does not count. */
   lose(session: SessionRow, loss: SessionLoss, moment: Moment): SessionOutcome {
-    if (this.#tables.notes.maybeEndProvisional(session.number))
+    const { notes } = this.#tables;
+    if (notes.maybeEndProvisional(session.number)) {
+      if (hasOnlyOneLoss(this.#tables, session)) notes.setLosses(session.number, 2);
       return this.release(session, moment);
+    }
     const cause = countLoss(this.#tables, session, loss);
     return this.#postpone(session, loss === "silence" ? useKindDelay : 0, moment, cause);
   }
@@ -274,8 +277,10 @@ export class SessionLifecycle {
     const traceparent = notes.text(session.number, "traceparent");
     const failures = notes.failures(session.number);
     const id = idOf(session);
-    const alone = isSuspect(this.#tables, session);
-    if (alone && isolates) notes.markProvisional(session.number);
+    const isAtRisk = isSuspect(this.#tables, session);
+    const provisional = isAtRisk && isolates;
+    const alone = isAtRisk && !(isolates && hasOnlyOneLoss(this.#tables, session));
+    if (provisional) notes.markProvisional(session.number);
     const { recordsCount: count, checksum } = session;
     const isTail = takesTails && count > limits.historyShortCount;
     const run = kinds.isWorkflow(kind.number) && runs().delivered(session.number, moment);
@@ -291,7 +296,8 @@ export class SessionLifecycle {
       ...(traceparent === undefined ? {} : { traceparent }),
       ...(failures === 0 ? {} : { failures }),
       ...(run && { run: isTail ? { ...run, history: { count, checksum } } : run }),
-      ...(alone && { alone, ...(isolates && { provisional: true }) }),
+      ...(alone && { alone }),
+      ...(provisional && { provisional }),
     };
   }
 

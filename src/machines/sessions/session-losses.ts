@@ -33,6 +33,11 @@ export function countLoss(
   return causes[loss].plain;
 }
 
+/** As `hasOnlyOneLoss` for a task. The loss of such a delivery raises the count to 2. */
+export function hasOnlyOneLoss({ context, notes }: SessionTables, { number }: SessionRow): boolean {
+  return (notes.losses(number) ?? Infinity) <= 1 && supports(context.level(), "forgivenLoss");
+}
+
 /** Whether the next delivery of a stored session should run alone. */
 export function isSuspect(
   { context, kinds, notes }: SessionTables,

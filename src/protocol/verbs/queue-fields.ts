@@ -364,7 +364,7 @@ export const deliveredTask = object({
   ).optional(),
   losses: count("how many earlier deliveries have lost their holder or lease, if any").optional(),
   provisional: flag(
-    "true if losing this delivery does not count until an extend with begin",
+    "true if losing this delivery does not count. With alone, send an extend with begin before starting it",
   ).optional(),
 });
 

@@ -103,7 +103,7 @@ const alone = flag(
   "true if the session keeps losing its worker, so that no other work should run beside it",
 ).optional();
 const provisional = flag(
-  "true if losing this delivery does not count until a touch with begin",
+  "true if losing this delivery does not count. With alone, send a touch with begin before starting it",
 ).optional();
 const extras = { traceparent: traceparent.optional(), failures, run, alone, provisional };
 const ofKind = kind.option("KIND", "fail unless the session has this kind");

@@ -142,8 +142,9 @@ for (const way of ways) {
           await sleep(5);
         });
         await until(async () => (await jobs.count()).dead === 1, "it is dead");
-        await until(() => told.length === 2, "both are told");
-        assert.deepEqual(told, ["LEASELOST", "LEASELOST"]);
+        // The loss of the first repeat is forgiven.
+        await until(() => told.length === 3, "all are told");
+        assert.deepEqual(told, ["LEASELOST", "LEASELOST", "LEASELOST"]);
         await worker.stop();
       }),
     );

@@ -2,7 +2,7 @@
 import type { QueueSettings } from "../../../src/protocol/results/queue-results.ts";
 import type { ModelTask } from "./queue-model-content.ts";
 
-export type DeliveryEnd = "failed" | "fatal" | "lost" | "uncounted";
+export type DeliveryEnd = "failed" | "fatal" | "lost" | "forgiven" | "uncounted";
 
 export const noLosses = { losses: 0, lossesInRow: 0 };
 
@@ -11,12 +11,12 @@ export function countEnd(task: ModelTask, settings: QueueSettings, end: Delivery
   const { maxLosses = null, maxDeliveries = 20 } = settings;
   if (end === "fatal") return true;
   if (end === "failed") task.lossesInRow = 0;
-  if (end === "lost") {
+  if (end === "lost" || end === "forgiven") {
     task.losses++;
     task.lossesInRow++;
-    if (task.losses > (maxLosses ?? Infinity)) return true;
+    if (end === "lost" && task.losses > (maxLosses ?? Infinity)) return true;
   }
-  if (end === "uncounted" || (end === "lost" && maxLosses !== null)) {
+  if (end === "uncounted" || end === "forgiven" || (end === "lost" && maxLosses !== null)) {
     task.deliveries--;
     return false;
   }

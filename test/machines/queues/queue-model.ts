@@ -353,6 +353,7 @@ export class QueueModel {
       const warnings = warningsOf(task, queue.settings);
       Object.assign(task, { state: "leased", due, lease: this.number, wasPurged: false });
       task.isProvisional = isolates && warnings.alone === true;
+      if (task.isProvisional && task.losses === 1) delete warnings.alone;
       task.outlastsOwner = worker?.outlastsOwner === true;
       task.deliveries++;
       task.owner = held ? owner : undefined;
@@ -424,11 +425,12 @@ export class QueueModel {
   }
 
   #lose(task: ModelTask): void {
-    if (task.isProvisional) this.#giveBack(task, "uncounted");
-    else this.#giveBack(task, this.isUpgraded ? "lost" : "failed");
+    const excused = task.losses === 1 ? "forgiven" : "uncounted";
+    const counted = this.isUpgraded ? "lost" : "failed";
+    this.#giveBack(task, task.isProvisional ? excused : counted, 0, task.wasPurged);
   }
 
-  #giveBack(task: ModelTask, end: DeliveryEnd, delayMs = 0): void {
+  #giveBack(task: ModelTask, end: DeliveryEnd, delayMs = 0, isPurged = false): void {
     const queue = this.content.queues.find(({ number }) => number === task.queue);
     const lastLease = queue?.settings.onDead === true ? task.lease : 0;
     Object.assign(task, { due: 0, lease: 0, owner: undefined });
@@ -440,6 +442,7 @@ export class QueueModel {
     // Below level 4, a lowered limit also kills a task that returns uncounted.
     if (dies || (!this.isUpgraded && countEnd(task, queue.settings, "failed")))
       this.#kill(task, queue.settings, lastLease);
+    else if (isPurged) this.#drop(task);
     else if (task.expiresAtMs > 0 && task.expiresAtMs <= this.timestamp) this.#drop(task);
     else if (task.origin === undefined && this.#holders(task.queue, task.key).queued)
       this.#drop(task);

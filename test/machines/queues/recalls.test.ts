@@ -43,21 +43,26 @@ test("Q65: after a restart, a purge still drops only the tasks that return unsta
   assert.equal(world.stats(queue).paused, true);
 });
 
-test("Q65: the node logs the purged tasks that return because their holder is lost", () => {
-  const { world, first, second } = heldAt(4);
-  const { notices } = world.replica.stack;
-  notices.logsWarnings = () => true;
-  world.do("queue.purge", { queue });
-  world.push({ queue });
-  world.pop(queue, 1, owner(1));
-  world.do("queue.nack", { queue, leases: second, uncounted: true });
-  world.advance(world.stats(queue).leaseMs);
-  assert.equal(world.stats(queue).waiting, 5);
-  assert.deepEqual(
-    notices.warnings.map(({ task, what }) => [task, what]),
-    first.map(({ task }) => [task, "returns after a purge"]),
-  );
-});
+for (const level of [4, 5])
+  test(`Q65: what a lost holder had at a purge ${level === 5 ? "is dropped and logged" : "returns"} at level ${level}`, () => {
+    const { world, first, second } = heldAt(level);
+    const { notices } = world.replica.stack;
+    notices.logsWarnings = () => true;
+    world.do("queue.purge", { queue });
+    world.push({ queue });
+    const later = world.pop(queue, 1, owner(1));
+    world.do("queue.nack", { queue, leases: second, uncounted: true });
+    world.advance(world.stats(queue).leaseMs);
+    const dropped = level === 5 ? first : [];
+    assert.deepEqual(
+      world.peek(queue).map(({ task }) => task),
+      [...first, ...second, ...later].slice(dropped.length).map(({ task }) => task),
+    );
+    assert.deepEqual(
+      notices.warnings.map(({ task, what }) => [task, what]),
+      dropped.map(({ task }) => [task, "is dropped after a purge"]),
+    );
+  });
 
 test("a cancelled task stays gone when its holder is lost", () => {
   const { world, first, second } = heldAt(4);

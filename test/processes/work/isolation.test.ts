@@ -56,8 +56,8 @@ async function assertOnlyCrashersDie(how: string, place: string, workers: number
   let crashes = 0;
   const supervise = async (): Promise<void> => {
     let ended = await run("work");
-    // Each of the six crashers has two deliveries.
-    while (ended.signal !== null && ++crashes <= 12) ended = await run("work");
+    // Each of the six crashers has two deliveries, and one that is forgiven.
+    while (ended.signal !== null && ++crashes <= 18) ended = await run("work");
     assert.equal(ended.stdout, "late,late,late,sudden,sudden,sudden\n", ended.stderr);
   };
   await Promise.all(Array.from({ length: workers }, supervise));

@@ -30,7 +30,7 @@ export function deliveryFlags(
   tables: QueueTables,
   queue: QueueState,
   number: number,
-): { last?: true; alone?: true; losses?: number } | undefined {
+): { last?: true; alone?: true; losses?: number; provisional?: true } | undefined {
   const last = survivedFailures(tables, queue, number) === 0;
   const { losses, lossesInRow } = tables.notes.lossesOf(number);
   const alone =
@@ -39,6 +39,14 @@ export function deliveryFlags(
   if (!(last || losses > 0) || !supports(tables.context.level(), "taskLosses")) return undefined;
   if (losses === 0 && !alone) return { last: true };
   return { ...(last && { last }), ...(alone && { alone }), ...(losses > 0 && { losses }) };
+}
+
+/**
+ * One loss is no evidence against a task. So its first repeat does not run alone, even if the next
+ * loss would make it dead. Instead it stays provisional, and that loss is forgiven.
+ */
+export function hasOnlyOneLoss({ notes, context }: QueueTables, number: number): boolean {
+  return notes.lossesOf(number).losses === 1 && supports(context.level(), "forgivenLoss");
 }
 
 function survivedFailures(tables: QueueTables, queue: QueueState, number: number): number {

@@ -16,7 +16,7 @@ import { haveSameFrames } from "../../../protocol/stack.ts";
 import type { TaskReply } from "../../../protocol/workflow-history.ts";
 import { ownedValue } from "../../../values/reference.ts";
 import type { Moment } from "../../machine.ts";
-import { maxDeliveriesOf, maxLossesOf } from "./attempts.ts";
+import { hasOnlyOneLoss, maxDeliveriesOf, maxLossesOf } from "./attempts.ts";
 import { dropCopy, keepCopy, removeDeadTask } from "./dead-tasks.ts";
 import { newDeath } from "../rows/delivery-row.ts";
 import { noLosses } from "../rows/note-rows.ts";
@@ -68,9 +68,9 @@ export const holderDisconnected: GiveBackOptions = {
   cause: "the holder's connection ended",
 };
 
-const returnsAfterPurge = {
-  what: "returns after a purge",
-  why: "its worker held it then and was lost, so it may have begun; purge again or cancel it to drop it",
+const droppedAfterPurge = {
+  what: "is dropped after a purge",
+  why: "its worker held it then and is gone; it may have begun",
 };
 
 /** Ends the delivery of a leased task. */
@@ -88,10 +88,10 @@ export function giveBack(
     return;
   }
   const lease = tables.deliveries.leaseAt(tables.deliveries.find(number));
-  // A task that has not begun cannot have crashed its worker.
   const isExcused = tables.notes.maybeEndProvisional(number, lease) && end.cause !== undefined;
-  const given = isExcused ? notHandled : end;
-  const asked = countLoss(tables, queue, number, given);
+  // A suspect that has not begun cannot have crashed its worker. A first repeat may have.
+  const given = isExcused && !hasOnlyOneLoss(tables, number) ? notHandled : end;
+  const asked = countLoss(tables, queue, number, given, isExcused);
   const { replies } = tables;
   const isOfRun = replies.has(number) && supports(tables.context.level(), "taskStops");
   const reply = isOfRun ? replyOf(asked) : undefined;
@@ -131,6 +131,10 @@ export function giveBack(
   const detail = reason === undefined ? undefined : Buffer.from(reason, "utf8");
   if (!options.uncounted) announce(tables, moment, queue, number, { type: "failed", detail });
   const key = tables.tasks.uniqueKeyOf(task);
+  const isPurged =
+    (end.cause !== undefined || end === notHandled) &&
+    wasPurged(queue, number, lease) &&
+    supports(tables.context.level(), "purgedLosses");
   if (dies) {
     tables.notes.setLosses(number, noLosses);
     const why = unseenCause(options);
@@ -144,17 +148,15 @@ export function giveBack(
       deliveries,
       stays: options.stays === true,
     });
+  } else if (isPurged) {
+    tables.context.notices.warn({ queue: queue.name, task: number, ...droppedAfterPurge });
+    dropTask(tables, moment, number);
   } else if (expiry !== 0 && expiry <= moment.timestamp) endTask(tables, moment, number, expired);
   else if (key !== undefined && queuedTask(tables, moment, queue, key) !== 0)
     endTask(tables, moment, number, replaced);
   else if (options.delayMs > 0)
     tables.deliveries.putDelayed(number, deliveries, moment.timestamp + options.delayMs);
-  else {
-    tables.deliveries.putWaiting(number, deliveries);
-    // Only the lost holder knew whether the task had begun. Dropping it could abandon work half done.
-    if ((end.cause !== undefined || end === notHandled) && wasPurged(queue, number, lease))
-      tables.context.notices.warn({ queue: queue.name, task: number, ...returnsAfterPurge });
-  }
+  else tables.deliveries.putWaiting(number, deliveries);
 }
 
 /** Updates the task's losses, and returns what `maxLosses` makes of this end of its delivery. */
@@ -163,6 +165,7 @@ function countLoss(
   queue: QueueState,
   number: number,
   end: GiveBackOptions,
+  isExcused: boolean,
 ): GiveBackOptions {
   const { notes, context } = tables;
   if (end.uncounted || !supports(context.level(), "taskLosses")) return end;
@@ -174,8 +177,8 @@ function countLoss(
   notes.setLosses(number, { losses: losses + 1, lossesInRow: lossesInRow + 1 });
   const cause = end === holderDisconnected ? workerLost : end.cause;
   const maxLosses = maxLossesOf(tables, queue, number);
+  if (isExcused || losses < (maxLosses ?? 0)) return { ...end, cause, uncounted: true };
   if (maxLosses === null) return { ...end, cause };
-  if (losses < maxLosses) return { ...end, cause, uncounted: true };
   return { ...end, cause: tooManyLossesText(cause, losses + 1, maxLosses), dead: true };
 }
 

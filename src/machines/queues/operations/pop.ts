@@ -7,7 +7,7 @@ import type { Moment } from "../../machine.ts";
 import type { OperationReader } from "../../operation.ts";
 import { type Owner, readOwner } from "../../owner.ts";
 import type { ErrorOutcome, TasksOutcome } from "../../outcome.ts";
-import { deliveryFlags, survivedLosses } from "./attempts.ts";
+import { deliveryFlags, hasOnlyOneLoss, survivedLosses } from "./attempts.ts";
 import { openBundle } from "./bundling.ts";
 import { nextTask } from "./failure-credit.ts";
 import { queueFor, readName } from "./queue-admin.ts";
@@ -88,11 +88,12 @@ export function popTasks(
     const delivered = leaseTask(tables, number, task, terms);
     if (expiry !== 0 && supports(tables.context.level(), "recalls"))
       Object.assign(delivered, { expiresAtMs: expiry });
-    tasks.push(flags === undefined ? delivered : Object.assign(delivered, flags));
     if (flags?.alone === true && (asked & popIsolates) !== 0) {
       tables.notes.set(number, { provisionalLease: terms.lease });
-      Object.assign(delivered, { provisional: true });
+      flags.provisional = true;
+      if (hasOnlyOneLoss(tables, number)) delete flags.alone;
     }
+    tasks.push(flags === undefined ? delivered : Object.assign(delivered, flags));
     if (queue.rules.keepValues) tables.notes.setStart(number, moment.timestamp);
   }
   if (tasks.length > 0) tables.breakers.delivered(queue.number, moment.timestamp);

@@ -2,8 +2,8 @@
  * Makes a prefetched task behave like a waiting one. Only its holder knows whether it has begun, so
  * the node asks the holders to return such tasks, with a nack that says `unstarted`.
  *
- * A purge also leaves a mark in the queue's row, by which it drops them when they return. The
- * notice alone would not do: it can be lost, or cross a task that is already on its way back.
+ * A purge also leaves a mark in the queue's row, by which it drops them when they return, or
+ * when their holder is gone. A notice can be lost, or cross a task that is already on its way back.
  */
 import { supports } from "../../../base/feature-level.ts";
 import type { Moment } from "../../machine.ts";

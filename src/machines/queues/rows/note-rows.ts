@@ -29,7 +29,7 @@ export const noLosses: Losses = { losses: 0, lossesInRow: 0 };
 export interface TaskNotes extends Partial<Losses> {
   readonly failures?: readonly TaskFailure[];
   readonly progress?: string;
-  /** The lease of a delivery whose worker has not begun it, because the task waits to run alone. */
+  /** The lease of a delivery whose loss uses no attempt: a first repeat, or a waiting suspect. */
   readonly provisionalLease?: number;
   /** When the last delivery began. Only queues with `keepValues` record it. */
   readonly startedAtMs?: number;
