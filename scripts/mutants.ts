@@ -83,6 +83,8 @@ const testFiles = [
   ["unit-order-", "test/client/write-order-faults.test.ts"],
   ["unit-pinned-", "test/values/pins.test.ts"],
   ["unit-probe-", "test/delivery/breaker.test.ts"],
+  ["unit-rejected-", "test/delivery/rejections.test.ts"],
+  ["unit-stop-ignores-", "test/client/stop.test.ts"],
   ["unit-recall-", "test/node/routing/forwarded-writes.test.ts"],
   ["unit-reclaim-", "test/client/queues/lease-keeper.test.ts"],
   ["unit-recovery-", "test/node/backup/spread-backup.test.ts"],

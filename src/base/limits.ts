@@ -400,18 +400,18 @@ export const limits = {
   handlerSlotsMaxCount: 1_024,
   /** Maximum size of a handler's response. It fits the largest record with every byte escaped. */
   handlerAnswerMaxBytes: 8_388_608,
-  /** Consecutive failures that open a handler's circuit breaker. One 429 or refusal is enough. */
+  /** Consecutive failures that open a handler's circuit breaker. One failed connection is enough. */
   breakerFailuresCount: 5,
   /** Delay before the first probe of a handler that is down. */
   probeMinMs: 250,
   /** Maximum delay between two probes of a handler that is down. */
   probeMaxMs: 5_000,
+  /** Delay between two probes of a handler that rejects its work without `Retry-After`. */
+  rejectionPauseMs: 50,
 
   // HTTP handlers (internal)
-  /** How long a node looks for a task or session that has not failed yet, to use as a probe. */
-  probeSearchMs: 250,
-  /** Maximum tasks or sessions that a node takes while it looks for a probe. */
-  probeSearchMaxCount: 64,
+  /** One in this many probes may repeat a rejected one, while other work waits. */
+  probesPerReturnCount: 4,
   /** Maximum failed tasks or sessions that a handler's circuit breaker remembers. */
   breakerMemoryMaxCount: 10_000,
   /** A warning is logged if a handler is still running this long after its timeout. */

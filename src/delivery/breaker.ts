@@ -1,9 +1,12 @@
 /**
  * The circuit breaker of one handler. It decides whether a failure is the handler's or the work's
- * fault, so that an outage uses up no attempts, and one bad task does not stall the rest.
+ * fault, so that an outage uses up no attempts, and rejected work does not stall the rest.
  *
- *     closed   all slots are in use. It opens on a refusal, or on several failures in a row
- *     open     one probe is sent after each pause, which doubles. A response to a probe closes it
+ *     closed   all slots are in use
+ *     open     one probe is sent after each pause. A response that is not a fault closes it
+ *
+ * A failed connection or Retry-After opens it, and the pauses then double. Several other faults in
+ * a row open it too, with short pauses: the next work may be good, so it must soon be tried.
  *
  * A 503 may come from a proxy during an outage, or from one bad task. So work is *suspect* only if
  * it fails the same way again, and a request that started at or after its first failed one has
@@ -16,11 +19,12 @@ import { limits } from "../base/limits.ts";
 /**
  * Failures that may be the handler's fault:
  * - `unreachable`: the request was not sent.
- * - `throttled`: 429, or 503 with Retry-After.
- * - `unavailable`: 410, 502, 503 or 504.
- * - `unanswered`: a timeout or a broken connection.
+ * - `deferred`: 429 or 503 with Retry-After.
+ * - `throttled`: 429.
+ * - `unavailable`: 410, 502 or 503.
+ * - `unanswered`: a timeout, 504 or a broken connection. The handler may have done the work.
  */
-export type HandlerFault = "unreachable" | "throttled" | "unavailable" | "unanswered";
+export type HandlerFault = "unreachable" | "deferred" | "throttled" | "unavailable" | "unanswered";
 
 /** What the breaker knew about a request when it started. */
 export interface SentRequest {
@@ -36,22 +40,37 @@ export interface HandlerFaultReport {
   readonly reason: string;
 }
 
+export interface Verdict {
+  /** Whether the delivery counts as an attempt. */
+  readonly counts: boolean;
+  /** The least delay before the work is due again. */
+  readonly delayMs: number;
+}
+
+interface FailedWork {
+  readonly trouble: HandlerFault;
+  /** The start time of the first request that has failed in this way. */
+  readonly firstMs: number;
+  readonly wasProbe: boolean;
+  readonly delayMs: number;
+}
+
 export class Breaker {
   readonly #clock: Clock;
   readonly #onChange: () => void;
-  /** Work whose last request failed, with the start times of its first and last such failure. */
-  readonly #failedWork = new Map<
-    string,
-    { trouble: HandlerFault; firstMs: number; lastMs: number }
-  >();
+  /** Work whose last request failed. */
+  readonly #failedWork = new Map<string, FailedWork>();
   /** The start time of the most recently started request that succeeded. */
   #successMs = -Infinity;
   /** The shared start time of all requests in one event loop turn, which count as simultaneous. */
   #turnMs: number | undefined;
   #consecutiveFailures = 0;
   #reason: string | undefined;
-  #probes = 0;
+  /** The number of probes since the pauses began to double; `undefined` while they are short. */
+  #probes: number | undefined;
   #pause: { readonly timer: Timer; readonly endMs: number } | undefined;
+  /** When the last rejected probe is due again. */
+  #lastReturnMs = -Infinity;
 
   /** `onChange` is called when the breaker opens or closes, and when a pause ends. */
   constructor(clock: Clock, onChange: () => void) {
@@ -72,16 +91,10 @@ export class Breaker {
     return this.isOpen && this.#pause === undefined;
   }
 
-  /** When this work last failed, on the monotonic clock; `undefined` if it has not failed. */
-  lastFailedAtMs(key: string): number | undefined {
-    return this.#failedWork.get(key)?.lastMs;
-  }
-
-  /**
-   * Starts the next pause when a probe is sent, so a probe that hangs does not block later ones.
-   */
+  /** Starts the next pause before the response, so a probe that hangs does not block later ones. */
   probed(): void {
-    this.#pauseFor(Math.min(limits.probeMinMs * 2 ** ++this.#probes, limits.probeMaxMs));
+    if (this.#probes !== undefined) this.#probes++;
+    this.#pauseFor(this.#pauseMs);
   }
 
   sent(key: string): SentRequest {
@@ -94,28 +107,39 @@ export class Breaker {
 
   /** Records that the handler itself responded, with success or an error specific to this work. */
   answered({ key, startMs, isProbe }: SentRequest, isSuccess: boolean): void {
+    const before = this.#failedWork.get(key);
+    // That was an outage, so its failures must not count against other work in the next one.
+    if (isSuccess && before?.trouble === "unavailable" && before.wasProbe) this.#failedWork.clear();
     this.#failedWork.delete(key);
     this.#consecutiveFailures = 0;
     if (isSuccess) this.#successMs = Math.max(this.#successMs, startMs);
-    // Only a probe closes the breaker. An earlier request must not end a pause requested by a 429.
+    // Only a probe closes the breaker. An earlier request must not end a pause of Retry-After.
     if (!this.isOpen || !isProbe) return;
-    this.#reason = undefined;
-    this.#probes = 0;
+    this.#reason = this.#probes = undefined;
+    this.#lastReturnMs = -Infinity;
     this.stop();
     this.#onChange();
   }
 
-  /** Records a failure, and returns whether the delivery counts as an attempt. */
-  failed(sent: SentRequest, { trouble, retryAfterMs, reason }: HandlerFaultReport): boolean {
-    const isSuspect = trouble !== "unreachable" && this.#remember(sent, trouble);
-    if (isSuspect && !this.isOpen) return trouble !== "throttled";
-    const isRefusal = trouble === "unreachable" || trouble === "throttled";
-    if (this.isOpen || isRefusal || ++this.#consecutiveFailures >= limits.breakerFailuresCount) {
-      this.#pauseFor(Math.max(this.isOpen ? 0 : limits.probeMinMs, retryAfterMs));
-      this.#reason = reason;
-      this.#onChange();
+  failed(sent: SentRequest, report: HandlerFaultReport): Verdict {
+    const { trouble } = report;
+    if (trouble === "unreachable") {
+      this.#noteFault(sent, report);
+      return { counts: false, delayMs: 0 };
     }
-    return trouble === "unanswered";
+    const last = this.#failedWork.get(sent.key);
+    const before = last?.trouble === trouble ? last : undefined;
+    const isSuspect = before !== undefined && this.#successMs >= before.firstMs;
+    const isOwnFault =
+      isSuspect && !this.isOpen && (trouble === "unavailable" || trouble === "unanswered");
+    if (!isOwnFault) this.#noteFault(sent, report);
+    // Work that only shares an outage must soon be tried again.
+    const maxMs = isSuspect ? limits.backoffDefaultMaxMs : limits.probeMaxMs;
+    const doubledMs = Math.min(2 * (before?.delayMs ?? limits.probeMinMs / 2), maxMs);
+    const delayMs = Math.max(doubledMs, report.retryAfterMs, this.#stepAside(sent, report));
+    const firstMs = before?.firstMs ?? sent.startMs;
+    this.#remember(sent.key, { trouble, firstMs, wasProbe: sent.isProbe, delayMs });
+    return { counts: isOwnFault || trouble === "unanswered", delayMs };
   }
 
   stop(): void {
@@ -123,18 +147,46 @@ export class Breaker {
     this.#pause = undefined;
   }
 
-  /** Remembers the failure, and returns whether the work is suspect. */
-  #remember({ key, startMs }: SentRequest, trouble: HandlerFault): boolean {
-    const before = this.#failedWork.get(key);
-    const isAgain = before?.trouble === trouble;
-    const firstMs = isAgain ? before.firstMs : startMs;
+  get #pauseMs(): number {
+    if (this.#probes === undefined) return limits.rejectionPauseMs;
+    return Math.min(limits.probeMinMs * 2 ** this.#probes, limits.probeMaxMs);
+  }
+
+  #noteFault({ isProbe }: SentRequest, fault: HandlerFaultReport): void {
+    const pausesAll = fault.trouble === "unreachable" || fault.trouble === "deferred";
+    const isLongRun = ++this.#consecutiveFailures >= limits.breakerFailuresCount;
+    if (!(pausesAll || isLongRun || this.isOpen)) return;
+    const isNew = !this.isOpen || (pausesAll && this.#probes === undefined);
+    if (pausesAll) this.#probes ??= 0;
+    else if (isProbe) this.#probes = undefined;
+    this.#pauseFor(Math.max(isNew ? this.#pauseMs : 0, pausesAll ? fault.retryAfterMs : 0));
+    this.#reason = fault.reason;
+    this.#onChange();
+  }
+
+  /**
+   * A task returns to its place, ahead of all later ones. So rejected probes return one by one, and
+   * so far apart that most probes go to work that has not been tried.
+   */
+  #stepAside({ isProbe }: SentRequest, { trouble, retryAfterMs }: HandlerFaultReport): number {
+    if (!isProbe) return 0;
+    const nowMs = this.#clock.monotonicMs();
+    const gapMs = limits.probesPerReturnCount * Math.max(this.#pauseMs, retryAfterMs);
+    const delayMs = Math.max(0, this.#lastReturnMs - nowMs) + gapMs;
+    // Other faults are usually an outage, after which a large backlog must not take long to return.
+    const isLimited = trouble === "throttled" || trouble === "deferred";
+    const maxMs = isLimited ? limits.handlerWaitMaxMs : limits.backoffDefaultMaxMs;
+    this.#lastReturnMs = nowMs + Math.min(delayMs, maxMs);
+    return Math.ceil(this.#lastReturnMs - nowMs);
+  }
+
+  #remember(key: string, failed: FailedWork): void {
     this.#failedWork.delete(key);
-    this.#failedWork.set(key, { trouble, firstMs, lastMs: startMs });
+    this.#failedWork.set(key, failed);
     for (const oldest of this.#failedWork.keys()) {
       if (this.#failedWork.size <= limits.breakerMemoryMaxCount) break;
       this.#failedWork.delete(oldest);
     }
-    return isAgain && this.#successMs >= firstMs;
   }
 
   /** Starts or extends the pause. Never shortens it. */

@@ -1,10 +1,6 @@
 /**
  * Keeps the slots of one handler busy. It takes only as much work as there are free slots, so a
  * backlog stays in the shared state, where any other node can take it.
- *
- * While the breaker is open, the dispatcher sends probes. The work that opened the breaker is first
- * in its queue and may itself be the cause. So it is set aside during a short search for fresh
- * work.
  */
 import type { Timer } from "../base/time/clock.ts";
 import { errorText } from "../base/errors.ts";
@@ -17,19 +13,10 @@ import type { RemoteHandler } from "./remote-handler.ts";
 export interface Courier<Item> {
   /** May throw TrubaError. */
   subscribe(credit: number, sink: SubscriptionSink<Item>): Subscription;
-  /** Takes charge of an item, and keeps its lease or session alive until delivered or released. */
-  hold(item: Item): Delivery;
+  /** Posts an item, and keeps it alive meanwhile. Resolves when it is released. Never rejects. */
+  deliver(item: Item): Promise<void>;
   /** Aborts the running deliveries. */
   abandon(error: Error): void;
-}
-
-export interface Delivery {
-  /** Identifies the task or session. */
-  readonly key: string;
-  /** Resolves when this node has stopped holding the item. Never rejects. */
-  deliver(): Promise<void>;
-  /** Releases the item without using up an attempt. Absent if the cluster cannot do that. */
-  readonly release: (() => void) | undefined;
 }
 
 export class Dispatcher<Item> {
@@ -43,11 +30,6 @@ export class Dispatcher<Item> {
   #retry: Timer | undefined;
   /** If the subscription has not been rejected when this fires, it counts as accepted. */
   #acceptTimer: Timer | undefined;
-  /** Previously failed work that was taken during the search for a probe. */
-  readonly #setAside: Delivery[] = [];
-  #search: Timer | undefined;
-  /** Whether a probe with previously failed work is in flight. */
-  #isRetrying = false;
   #adjustsSoon = false;
   #draining = false;
 
@@ -67,7 +49,6 @@ export class Dispatcher<Item> {
     this.#draining = true;
     this.#retry?.cancel();
     this.#unsubscribe();
-    this.#endSearch();
     await Promise.all(this.#running);
   }
 
@@ -81,7 +62,6 @@ export class Dispatcher<Item> {
   #adjust(): void {
     if (this.#draining || this.#retry !== undefined) return;
     const { breaker, settings } = this.handler;
-    if (!breaker.mayProbe) this.#endSearch();
     const most = breaker.isOpen ? Number(breaker.mayProbe) : Infinity;
     const free = Math.max(0, Math.min(most, settings.concurrency - this.#running.size));
     // Credit cannot be revoked, so lowering it requires a new subscription.
@@ -108,7 +88,7 @@ export class Dispatcher<Item> {
       this.#subscription = this.#courier.subscribe(this.#credit, {
         items: (items) => {
           this.#accepted();
-          for (const item of items) this.#take(this.#courier.hold(item));
+          for (const item of items) this.#take(item);
         },
         ended: (error) => this.#rejected(error),
       });
@@ -149,47 +129,14 @@ export class Dispatcher<Item> {
     });
   }
 
-  #take(delivery: Delivery): void {
+  #take(item: Item): void {
     const { breaker } = this.handler;
     this.#credit--;
-    if (!breaker.isOpen) return void this.#begin(delivery);
-    this.#adjustSoon();
-    if (breaker.lastFailedAtMs(delivery.key) === undefined || delivery.release === undefined) {
-      breaker.probed();
-      this.#endSearch();
-      return void this.#begin(delivery);
-    }
-    if (this.#setAside.push(delivery) >= limits.probeSearchMaxCount) return this.#retryOldest();
-    this.#search ??= this.#caller.clock.after(limits.probeSearchMs, () => this.#retryOldest());
-  }
-
-  /** No fresh work was found, so probe with the work that was tried least recently. */
-  #retryOldest(): void {
-    const { breaker } = this.handler;
-    const triedMs = ({ key }: Delivery): number => breaker.lastFailedAtMs(key) ?? 0;
-    this.#setAside.sort((a, b) => triedMs(a) - triedMs(b));
-    // Previously failed work may hang, so run only one such probe and keep the other slots free.
-    const oldest = this.#isRetrying ? undefined : this.#setAside.shift();
-    breaker.probed();
-    this.#endSearch();
-    this.#adjust();
-    if (oldest === undefined) return;
-    this.#isRetrying = true;
-    void this.#begin(oldest).then(() => (this.#isRetrying = false));
-  }
-
-  #endSearch(): void {
-    this.#search?.cancel();
-    this.#search = undefined;
-    for (const { release } of this.#setAside.splice(0)) release?.();
-  }
-
-  #begin(delivery: Delivery): Promise<void> {
-    const running = delivery.deliver().finally(() => {
+    if (breaker.isOpen) breaker.probed();
+    const running = this.#courier.deliver(item).finally(() => {
       this.#running.delete(running);
       this.#adjustSoon();
     });
     this.#running.add(running);
-    return running;
   }
 }

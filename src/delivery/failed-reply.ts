@@ -6,7 +6,13 @@ import type { HandlerFault } from "./breaker.ts";
 import type { Reply } from "./endpoint.ts";
 
 /** Statuses typical of a proxy or a retired URL. A handler may also send them for one bad task. */
-const unavailable: ReadonlySet<number> = new Set([410, 502, 503, 504]);
+const troubles: Readonly<Record<number, HandlerFault>> = {
+  410: "unavailable",
+  429: "throttled",
+  502: "unavailable",
+  503: "unavailable",
+  504: "unanswered",
+};
 
 /** How much of a body is searched for an error message. */
 const searchedBytes = 65_536;
@@ -31,8 +37,8 @@ export class FailedReply extends Error {
     this.retryAfterMs = ms > 0 ? Math.min(ms, limits.handlerWaitMaxMs) : 0;
     this.isFatal = reply.fatal?.toLowerCase() === "true";
     if (this.isFatal) return;
-    if (status === 429 || (status === 503 && retryAfter !== "")) this.trouble = "throttled";
-    else if (unavailable.has(status)) this.trouble = "unavailable";
+    const isDeferred = retryAfter !== "" && (status === 429 || status === 503);
+    this.trouble = isDeferred ? "deferred" : troubles[status];
   }
 }
 

@@ -8,7 +8,7 @@ import type { Caller } from "../client/caller.ts";
 import { ErrorReporter } from "../client/error-reporter.ts";
 import type { HandlerStatus } from "../protocol/node-status.ts";
 import { reasonOf } from "../protocol/reason.ts";
-import { Breaker, type HandlerFault } from "./breaker.ts";
+import { Breaker, type HandlerFault, type Verdict } from "./breaker.ts";
 import type { Endpoint, Post, Reply, SendAttempt } from "./endpoint.ts";
 import { FailedReply } from "./failed-reply.ts";
 import { type WebhookEvent, webhookPost } from "./webhook.ts";
@@ -27,19 +27,19 @@ export interface HandlerSettings {
   readonly delayMs: number;
 }
 
-/** The breaker cannot tell an outage from many tasks in a row that each get a 503 or a 429. */
-const rejectionAdvice =
-  "; if the handler is up and rejects only this work, it must respond with 500, or the rest waits";
+/** A failure that the breaker has judged. */
+class JudgedFailure extends Error {
+  readonly verdict: Verdict;
 
-/** A request failed for a reason unrelated to its task or session, so it uses up no attempt. */
-export class HandlerDown extends Error {
-  /** The minimum delay before the work is due again; `undefined` for the normal back-off. */
-  readonly afterMs: number | undefined;
-
-  constructor(cause: unknown, afterMs: number | undefined) {
-    super(reasonOf(cause), { cause });
-    this.afterMs = afterMs;
+  constructor(cause: unknown, verdict: Verdict) {
+    super(reasonOf(cause));
+    this.verdict = verdict;
   }
+}
+
+/** Whether a request failed for a reason unrelated to its work, so that it uses up no attempt. */
+export function isUncounted(error: unknown): boolean {
+  return error instanceof JudgedFailure && !error.verdict.counts;
 }
 
 /** A delivery that has failed. */
@@ -89,8 +89,8 @@ export class RemoteHandler {
   }
 
   /**
-   * Posts an event about the task or session `key`. Rejects unless the status is 2xx, with
-   * {@link HandlerDown} if the work is not at fault. Aborting `lost` cancels the request.
+   * Posts an event about the task or session `key`. Rejects unless the status is 2xx; see
+   * {@link isUncounted}. Aborting `lost` cancels the request.
    */
   async ask(key: string, event: WebhookEvent, lost: AbortSignal): Promise<Reply> {
     lost.throwIfAborted();
@@ -111,11 +111,8 @@ export class RemoteHandler {
         this.breaker.answered(sent, false);
         throw error;
       }
-      const retryAfterMs = retryAfterOf(error);
-      const reason = reasonOf(error) + (error instanceof FailedReply ? rejectionAdvice : "");
-      if (this.breaker.failed(sent, { trouble, retryAfterMs, reason })) throw error;
-      // An open breaker already delays delivery, so skip the back-off and keep the work's order.
-      throw new HandlerDown(error, this.breaker.isOpen ? retryAfterMs : undefined);
+      const report = { trouble, retryAfterMs: retryAfterOf(error), reason: reasonOf(error) };
+      throw new JudgedFailure(error, this.breaker.failed(sent, report));
     } finally {
       attempt.end();
       this.#counters.requests++;
@@ -128,8 +125,10 @@ export class RemoteHandler {
     this.#counters.failures++;
     this.#lastError = reasonOf(error);
     this.#failureLog.failed(this.#lastError, undefined, facts);
-    const cause = error instanceof HandlerDown ? error.cause : error;
-    return Math.max(this.#backoff.delayMs(facts.attempt, undefined, own), retryAfterOf(cause));
+    const leastMs = error instanceof JudgedFailure ? error.verdict.delayMs : retryAfterOf(error);
+    // A back-off may be hours long, which work that only shares an outage must not wait.
+    if (isUncounted(error) && this.breaker.isOpen) return leastMs;
+    return Math.max(this.#backoff.delayMs(facts.attempt, undefined, own), leastMs);
   }
 
   close(): void {
@@ -160,7 +159,7 @@ export class RemoteHandler {
     if (isOpen && !this.#wasOpen)
       logger.warn(
         { reason },
-        `the handler of ${this.title} is down; pausing deliveries and sending probes`,
+        `the handler of ${this.title} is down, or rejects its work; sending only probes`,
       );
     if (!isOpen && this.#wasOpen) logger.info({}, `the handler of ${this.title} has recovered`);
     this.#wasOpen = isOpen;

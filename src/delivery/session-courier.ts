@@ -5,19 +5,15 @@
 import { TrubaError } from "../base/errors.ts";
 import type { Caller } from "../client/caller.ts";
 import type { Subscription, SubscriptionSink } from "../protocol/channel.ts";
-import type { HeldSession } from "../client/sessions/held-session.ts";
-import {
-  repeatsUsedUp,
-  SessionKeeper,
-  heartbeatsPerSilence,
-} from "../client/sessions/session-keeper.ts";
+import { heartbeatsPerSilence, type HeldSession } from "../client/sessions/held-session.ts";
+import { repeatsUsedUp, SessionKeeper } from "../client/sessions/session-keeper.ts";
 import { Unstored } from "../client/sessions/next-operation.ts";
 import { reasonOf } from "../protocol/reason.ts";
 import type { DeliveredSession, WaitingSignal } from "../protocol/verbs/requests.ts";
-import type { Courier, Delivery } from "./dispatcher.ts";
+import type { Courier } from "./dispatcher.ts";
 import { isFatalReply } from "./failed-reply.ts";
 import { readNextStep } from "./next-step.ts";
-import { HandlerDown, type RemoteHandler } from "./remote-handler.ts";
+import { isUncounted, type RemoteHandler } from "./remote-handler.ts";
 import { jsonBytes } from "./webhook.ts";
 
 /** With 202 the handler takes over the session as an ordinary client, using the delivered epoch. */
@@ -43,24 +39,15 @@ export class SessionCourier implements Courier<DeliveredSession> {
     return this.#keeper.caller.channel.sessions({ kinds, credit }, sink);
   }
 
-  hold(delivered: DeliveredSession): Delivery {
+  deliver(delivered: DeliveredSession): Promise<void> {
     const keeper = this.#keeper;
     const held = keeper.hold(delivered, { detached: false, touchEveryMs: this.#touchEveryMs });
     // A step that the handler has done waits for a full node, which logs the cause itself.
     held.onFull = () => {};
     // If the final write fails, the session is redelivered after its silence timeout.
-    const lose = (error: Error): void => keeper.lose(held, error);
-    const release = (): void => {
-      if (held.fate === "held") keeper.release(held).catch(lose);
-    };
-    return {
-      key: held.session,
-      deliver: () =>
-        this.#runSteps(held, delivered).catch((error: unknown) =>
-          this.#retryLater(held, delivered, error).catch(lose),
-        ),
-      release: keeper.caller.supports("sessionTurns") ? release : undefined,
-    };
+    return this.#runSteps(held, delivered)
+      .catch((error: unknown) => this.#retryLater(held, delivered, error))
+      .catch((error: Error) => keeper.lose(held, error));
   }
 
   abandon(error: Error): void {
@@ -112,8 +99,8 @@ export class SessionCourier implements Courier<DeliveredSession> {
     const facts = { id: held.session, attempt: keeper.failureNumber(delivered) };
     const afterMs = this.#handler.failed(error, facts);
     if (error instanceof Unstored) await keeper.failToStore(held, afterMs, error.cause);
-    else if (error instanceof HandlerDown && keeper.caller.supports("sessionTurns"))
-      await keeper.release(held, error.afterMs ?? afterMs);
+    else if (isUncounted(error) && keeper.caller.supports("sessionTurns"))
+      await keeper.release(held, afterMs);
     // The stack would show only this node's code.
     else await keeper.fail(held, afterMs, reasonOf(error), isFatalReply(error));
   }

@@ -5,23 +5,22 @@ import type { HeldTask } from "../client/queues/held-task.ts";
 import { LeaseKeeper } from "../client/queues/lease-keeper.ts";
 import { reasonOf } from "../protocol/reason.ts";
 import type { DeliveredTask } from "../protocol/verbs/requests.ts";
-import type { Courier, Delivery } from "./dispatcher.ts";
+import type { Courier } from "./dispatcher.ts";
 import { isFatalReply } from "./failed-reply.ts";
-import { HandlerDown, type RemoteHandler } from "./remote-handler.ts";
+import { isUncounted, type RemoteHandler } from "./remote-handler.ts";
 import { jsonBytes } from "./webhook.ts";
 
 export class TaskCourier implements Courier<DeliveredTask> {
   readonly #caller: Caller;
   readonly #keeper: LeaseKeeper;
   readonly #handler: RemoteHandler;
-  readonly #stopped = new WeakSet<HeldTask>();
 
   constructor(caller: Caller, handler: RemoteHandler) {
     this.#caller = caller;
     this.#keeper = new LeaseKeeper(caller, handler.settings.name);
     this.#handler = handler;
     // An aborted request would lose the answer that the run waits for.
-    this.#keeper.onStop = (held) => this.#stopped.add(held);
+    this.#keeper.onStop = () => {};
     caller.channel.onLoss?.((loss) => this.#keeper.disconnected(loss));
     caller.channel.onNotice?.((notice) => {
       if ("queue" in notice && notice.queue === this.#keeper.queue) this.#keeper.noticed(notice);
@@ -32,23 +31,13 @@ export class TaskCourier implements Courier<DeliveredTask> {
     return this.#caller.channel.tasks({ queue: this.#keeper.queue, credit }, sink);
   }
 
-  hold(delivered: DeliveredTask): Delivery {
+  async deliver(delivered: DeliveredTask): Promise<void> {
     const keeper = this.#keeper;
     const held = keeper.hold(delivered, undefined);
-    // While the handler fails, the dispatcher sets tasks aside, and a recall must reach those.
-    held.setAside();
-    const release = (): void => {
-      if (held.fate === "held") keeper.refuse(held);
-    };
-    const deliver = async (): Promise<void> => {
-      if (held.fate !== "held" || keeper.hasExpired(held) || this.#stopped.has(held))
-        return release();
-      held.take();
-      held.beginHandler();
-      // If the ack or nack fails, the task is redelivered when its lease expires.
-      await this.#settle(held, delivered).catch(() => {});
-    };
-    return { key: String(held.task), deliver, release };
+    if (keeper.hasExpired(held)) return keeper.refuse(held);
+    held.beginHandler();
+    // If the ack or nack fails, the task is redelivered when its lease expires.
+    await this.#settle(held, delivered).catch(() => {});
   }
 
   abandon(error: Error): void {
@@ -68,8 +57,7 @@ export class TaskCourier implements Courier<DeliveredTask> {
     } catch (error) {
       held.mustBeHeld(queue);
       const delayMs = this.#handler.failed(error, { id: task, attempt }, held.backoff);
-      if (error instanceof HandlerDown)
-        return this.#keeper.nack(held, { delayMs: error.afterMs ?? delayMs, uncounted: true });
+      if (isUncounted(error)) return this.#keeper.nack(held, { delayMs, uncounted: true });
       return this.#keeper.nack(held, {
         delayMs,
         reason: reasonOf(error),

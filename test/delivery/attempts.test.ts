@@ -100,7 +100,7 @@ for (const source of ["tasks", "sessions"] as const) {
       await until(() => work.done.length === 2 && work.status().up);
     });
 
-    const answers = [429, [503, { "retry-after": "0" }], 502, 410, 503, 504] as const;
+    const answers = [429, [503, { "retry-after": "0" }], 502, 410, 503] as const;
     for (const answer of answers) {
       test(`status ${JSON.stringify(answer)} for every request uses up no attempts`, async () => {
         await using work = await workWorld(source, 1);
@@ -129,6 +129,7 @@ for (const source of ["tasks", "sessions"] as const) {
 
     for (const [what, answer, reason] of [
       ["503 responses", 503, /answered 503/],
+      ["504 responses", 504, /answered 504/],
       ["timeouts", undefined, /took longer/],
     ] as const) {
       test(`${what} for six jobs count as attempts, and do not stall healthy jobs`, async () => {
@@ -147,17 +148,13 @@ for (const source of ["tasks", "sessions"] as const) {
       });
     }
 
-    for (const code of [503, 429])
-      test(`if 100 jobs in a row get ${code}, the status advises 500, which frees the rest`, async () => {
-        await using work = await workWorld(source, 1);
-        work.serve((text) => (text === "bad" ? code : 200));
-        await work.add(...Array<string>(100).fill("bad"));
-        await until(() => !work.status().up, "they have opened the breaker");
-        assert.match(must(work.status().reason), new RegExp(`answered ${code}.*respond with 500`));
-        await work.add("good");
-        work.serve((text) => (text === "bad" ? 500 : 200));
-        await until(() => work.done.length === 1 && work.status().up, "the good job is done");
-      });
+    test("a 504 uses up an attempt, although no other request succeeds", async () => {
+      await using work = await workWorld(source, 1);
+      work.serve(() => 504);
+      await work.add("a");
+      await until(async () => (await work.all("dead")).length === 1);
+      assert.equal(work.status().requests, 1);
+    });
 
     test("cancelling the work aborts its request", async () => {
       await using work = await workWorld(source, 1);

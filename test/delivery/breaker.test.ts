@@ -11,7 +11,7 @@ function breakerOf() {
   const breaker = new Breaker(clock, () => {});
   const begin = async (key: string) => (await clock.advance(1), breaker.sent(key));
   const fail = async (key: string, trouble: HandlerFault = "unavailable", retryAfterMs = 0) =>
-    breaker.failed(await begin(key), { trouble, retryAfterMs, reason: trouble });
+    breaker.failed(await begin(key), { trouble, retryAfterMs, reason: trouble }).counts;
   const succeed = async (key: string) => breaker.answered(await begin(key), true);
   return { clock, breaker, begin, fail, succeed };
 }
@@ -49,7 +49,7 @@ suite("the circuit breaker", () => {
     const { clock, breaker, fail } = breakerOf();
     await fail("a", "unreachable");
     for (const ms of [250, 500, 1_000, 2_000, 4_000, 5_000, 60_000]) {
-      if (ms === 60_000) await fail("a", "throttled", ms);
+      if (ms === 60_000) await fail("a", "deferred", ms);
       await clock.advance(ms - 1);
       assert.equal(breaker.mayProbe, false);
       await clock.advance(1);

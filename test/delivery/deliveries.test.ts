@@ -232,12 +232,10 @@ suite("handlers over HTTP: sessions", () => {
     const active = async (): Promise<number> => (await here.jobs.list({ state: "active" })).length;
     const start = (length: number) => Promise.all(Array.from({ length }, () => here.jobs.start()));
     await start(5);
-    for (let i = 0; i < 5; i++) (await here.next()).response.writeHead(503).end();
+    for (let i = 0; i < 5; i++)
+      (await here.next()).response.writeHead(503, { "retry-after": "0" }).end();
     await until(() => here.deliveries.status()[0]?.up === false, "the breaker is open");
-    assert.equal(
-      here.deliveries.status()[0]?.reason,
-      "the handler answered 503; if the handler is up and rejects only this work, it must respond with 500, or the rest waits",
-    );
+    assert.equal(here.deliveries.status()[0]?.reason, "the handler answered 503");
     await start(20);
     const probe = await here.next();
     assert.deepEqual(here.inbox, []);

@@ -7,8 +7,8 @@ import { type Random, chance, randomBelow } from "../../../src/base/random.ts";
 import type { Endpoint, Reply } from "../../../src/delivery/endpoint.ts";
 import { pick } from "../../draws.ts";
 
-/** `slow` jobs outlast the grace period of a stopping node. */
-export type Nature = "good" | "slow" | "throws" | "hangs" | "unavailable";
+/** `slow` jobs outlast the grace period of a stopping node. `late` ones get 504 from a proxy. */
+export type Nature = "good" | "slow" | "throws" | "hangs" | "late" | "unavailable";
 
 export const graceMs = 500;
 export const timeoutMs = 3_000;
@@ -47,7 +47,7 @@ export class AttemptsHandler {
   }
 
   beginOutage(): void {
-    const statuses = [410, 502, 503, 504].map((status) => ({ status }));
+    const statuses = [410, 502, 503].map((status) => ({ status }));
     this.#outage = pick<Outcome>(this.#random, ["refused", "refused", ...statuses]);
     this.downUntilMs = this.#time.monotonicMs() + 1_000 + randomBelow(this.#random, 8_000);
   }
@@ -92,7 +92,7 @@ export class AttemptsHandler {
     if (++this.#window.count > this.#perWindow)
       return { status: 429, retryAfter: this.#retryAfter };
     if (nature === "hangs") return "hangs";
-    return { status: { good: 200, slow: 200, throws: 500, unavailable: 503 }[nature] };
+    return { status: { good: 200, slow: 200, throws: 500, late: 504, unavailable: 503 }[nature] };
   }
 
   #workMs({ nature }: Job): number {

@@ -9,7 +9,6 @@
  */
 import { must } from "../../../src/base/assert.ts";
 import { supports } from "../../../src/base/feature-level.ts";
-import { limits } from "../../../src/base/limits.ts";
 import { delay } from "../../../src/base/time/clock.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { type Random, chance, randomBelow } from "../../../src/base/random.ts";
@@ -40,7 +39,7 @@ import { Violation } from "../violation.ts";
 const names = ["posted", "worked"] as const;
 const delayMs = 100;
 const jobEveryMs = 200;
-/** The time limit for a good job behind one burst, from its submission or the last outage. */
+/** The time limit for a good job, from its submission or the end of the last outage. */
 const goodMaxMs = 45_000;
 const burstCount = 6;
 const poisonMaxMs = 240_000;
@@ -107,18 +106,15 @@ export class AttemptsWorkload {
       const job = this.#handler.jobOf(text);
       if (!isPoison(job)) throw violation("A1", job, `never failed, and is dead: ${reason}`);
       // A job already suspected for its own 503 may hit an outage before the breaker opens.
-      const metOutage = job.nature === "unavailable" && /answered (410|50[24])/.test(reason ?? "");
-      if (!metOutage && !/poison|answered 50[03]|took longer/.test(reason ?? ""))
+      const metOutage = job.nature === "unavailable" && /answered (410|502)/.test(reason ?? "");
+      if (!metOutage && !/poison|answered 50[034]|took longer/.test(reason ?? ""))
         throw violation("A2", job, `is dead with the reason ${reason}`);
       this.#open.delete(job);
     }
-    // Each further job that gets 503 takes a probe of its own.
-    const rejected = [...this.#open].filter(({ nature }) => nature === "unavailable").length;
-    const maxMs = goodMaxMs + Math.max(0, rejected - burstCount) * limits.probeMaxMs;
     for (const job of this.#open) {
       const waitedMs = nowMs - Math.max(job.enteredMs, this.#handler.downUntilMs);
       if (job.isDone) this.#open.delete(job);
-      else if (!isPoison(job) && waitedMs > maxMs)
+      else if (!isPoison(job) && waitedMs > goodMaxMs)
         throw violation("A3", job, `has waited ${waitedMs} ms for a handler that works`);
       else if (nowMs > calmAtMs + poisonMaxMs) throw violation("A2", job, "is not dead");
     }
@@ -131,7 +127,7 @@ export class AttemptsWorkload {
       await delay(time, jobEveryMs);
       for (const host of machines) this.#maybeWork(host);
       const target = { name: pick(random, names), isTask: chance(random, 0.5) };
-      const poison = pick<Nature>(random, ["throws", "hangs", "unavailable"]);
+      const poison = pick<Nature>(random, ["throws", "hangs", "late", "unavailable"]);
       const draw = this.#isInjectingFaults ? randomBelow(random, 100) : Infinity;
       // Six bad jobs in a row open a breaker, and twenty good ones meet the rate limit.
       const [nature, count]: [Nature, number] =

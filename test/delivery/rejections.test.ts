@@ -1,0 +1,130 @@
+/** A handler that rejects much of its work, or all of it, in virtual time. */
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import { silentLogger } from "../../src/base/logger.ts";
+import { SeededRandom } from "../../src/base/seeded-random.ts";
+import { delay } from "../../src/base/time/clock.ts";
+import { Deliveries } from "../../src/delivery/deliveries.ts";
+import type { Reply } from "../../src/delivery/endpoint.ts";
+import { LocalChannel } from "../../src/node/local-channel.ts";
+import { sampleWorld } from "../client/workflows/stored-workflow.ts";
+import { keepAlive } from "../support/node-builder.ts";
+
+type Answer = number | Pick<Reply, "status" | "retryAfter">;
+
+/** A handler with the default settings, whose work has a single attempt. */
+async function scene(source: "queue" | "kind", answer: (text: string) => Answer) {
+  const alive = keepAlive();
+  const opened = await sampleWorld();
+  const { db } = opened;
+  const { clock, node } = opened.world;
+  const tasks = db.queue("work", { maxDeliveries: 1 });
+  const sessions = db.sessions("work", { repeats: 1 });
+  await Promise.all([tasks.create(), sessions.create()]);
+  const seen = { requests: 0, done: 0 };
+  const post = async ({ body }: { body: Buffer }): Promise<Reply> => {
+    const given = answer(/"text":"(\w+)"/.exec(body.toString())?.[1] ?? "");
+    seen.requests++;
+    await delay(clock, 5);
+    if (given === 200) seen.done++;
+    const reply = typeof given === "number" ? { status: given } : given;
+    return { ...reply, body: Buffer.from('{"delete":true}') };
+  };
+  const settings = { name: "work", keys: [], timeoutMs: 30_000, concurrency: 16, delayMs: 1_000 };
+  const deliveries = new Deliveries(
+    { clock, random: new SeededRandom(1), logger: silentLogger },
+    new LocalChannel(node, clock, () => Promise.resolve()),
+    [{ ...settings, source, silenceMs: 30_000, endpoint: { post, close() {} } }],
+  );
+  deliveries.run();
+  return {
+    clock,
+    seen,
+    status: () => deliveries.status()[0],
+    async add(count: number, text: string): Promise<void> {
+      const texts = Array<string>(count).fill(text);
+      if (source === "queue") await tasks.pushMany(texts);
+      else await Promise.all(texts.map((each) => sessions.start(each)));
+    },
+    deadCount: async () =>
+      (await tasks.count()).dead + (await sessions.list({ state: "dead", count: 1_000 })).length,
+    async [Symbol.asyncDispose]() {
+      await Promise.all([deliveries.stop(0), clock.advance(10)]);
+      await opened[Symbol.asyncDispose]();
+      alive[Symbol.dispose]();
+    },
+  };
+}
+
+for (const source of ["queue", "kind"] as const)
+  suite(`rejected work of a ${source} steps aside`, () => {
+    for (const status of source === "queue" ? [410, 429, 502, 503] : [429])
+      test(`good work behind 1,000 that get ${status} is posted within two minutes`, async () => {
+        await using it = await scene(source, (text) => (text === "bad" ? status : 200));
+        await it.add(1_000, "bad");
+        await it.add(100, "good");
+        await it.clock.advance("2m");
+        assert.equal(it.seen.done, 100);
+        // The rejected work returns meanwhile, and must not hold up new work again.
+        for (let i = 1; i <= 20; i++) {
+          await it.add(1, "good");
+          await it.clock.advance("10s");
+          assert.equal(it.seen.done, 100 + i);
+        }
+        assert.equal((await it.deadCount()) > 0, status !== 429);
+      });
+
+    test("30 minutes of 503 kill nothing, and cause at most 20 requests a second", async () => {
+      let status = 503;
+      await using it = await scene(source, () => status);
+      await it.add(50, "any");
+      await it.clock.advance("30m");
+      assert.deepEqual([await it.deadCount(), it.status()?.up], [0, false]);
+      assert.ok(it.seen.requests <= 20 * 1_800);
+      status = 200;
+      await it.clock.advance("15s");
+      assert.equal(it.seen.done, 50);
+    });
+
+    if (source === "queue")
+      test("a large backlog is done within five minutes after a long outage", async () => {
+        let status = 502;
+        await using it = await scene(source, () => status);
+        await it.add(3_000, "any");
+        await it.clock.advance("8m");
+        status = 200;
+        await it.clock.advance("301s");
+        assert.equal(it.seen.done, 3_000);
+      });
+
+    test("a large backlog causes at most 20 requests a second too", async () => {
+      await using it = await scene(source, () => 429);
+      await it.add(1_000, "any");
+      await it.clock.advance("30s");
+      assert.ok(it.seen.requests <= 2 * 16 + 20 * 30, `${it.seen.requests} requests`);
+    });
+
+    test("the work that one outage has delayed does not die in the next", async () => {
+      let status = 502;
+      await using it = await scene(source, () => status);
+      await it.add(300, "any");
+      for (const next of [200, 502, 200]) {
+        await it.clock.advance("20s");
+        status = next;
+      }
+      await it.clock.advance("2m");
+      assert.deepEqual([await it.deadCount(), it.seen.done], [0, 300]);
+    });
+
+    test("work that always gets Retry-After does not take every probe", async () => {
+      const deferred = { status: 429, retryAfter: "60" };
+      await using it = await scene(source, (text) => (text === "bad" ? deferred : 200));
+      await it.add(1, "bad");
+      await it.clock.advance("1s");
+      await it.add(100, "good");
+      await it.clock.advance("55s");
+      assert.equal(it.seen.requests, 1);
+      await it.clock.advance("70s");
+      assert.equal(it.seen.done, 100);
+    });
+  });
