@@ -50,12 +50,16 @@ export function refuseSurplus(name: string, count: number, given: ArrayLike<unkn
 
 /** Warns if the arguments beyond the parameters of the function `name` look like settings. */
 export function warnOfSurplus(name: string, surplus: readonly unknown[]): void {
-  if (surplus.length === 0 || warned.has(name)) return;
+  if (surplus.length === 0 || warned.has(name) || !looksLikeSettings(surplus)) return;
   const [first] = surplus;
-  if (!isSetting(first) || isEvent(first) || isCollection(surplus.at(-1))) return;
   warned.add(name);
   const text = `${name} has no parameter for the extra argument (${shown(first)}), which has no effect; remove it`;
   consoleLogger.warn({}, text);
+}
+
+/** False for the arguments that events, hooks and collections pass to their callbacks. */
+export function looksLikeSettings(given: readonly unknown[]): boolean {
+  return isSetting(given[0]) && !isEvent(given[0]) && !isCollection(given.at(-1));
 }
 
 /** Whether the arguments are those that `map`, `forEach` or `Array.from` pass to a callback. */

@@ -1,7 +1,6 @@
 /** One delivery of a job: runs the processor, stores the outcome, and then emits its event. */
 import { hasCode, TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
-import type { HandlerContext } from "../client/attempt.ts";
 import type { SeenTask } from "../client/queues/seen-task.ts";
 import type { Task } from "../client/queues/task.ts";
 import { leaseExpired, saysLoss } from "../protocol/reason.ts";
@@ -14,7 +13,7 @@ import { notSupported } from "./refusals.ts";
 import type { JobProgress, WorkerOptions } from "./option-types.ts";
 import type { Untyped } from "./untyped.ts";
 
-/** The signal aborts when the job is cancelled, or its lock is lost. */
+/** The signal aborts when the job is cancelled, its lock is lost, or its worker is closed by force. */
 export type Processor<Data = Untyped, Result = Untyped, Name extends string = string> = (
   job: Job<Data, Result, Name>,
   token?: string,
@@ -48,11 +47,7 @@ export interface Processing {
 type Delivered = Task<unknown, string>;
 
 /** Rejects if the outcome was not stored. */
-export async function processJob(
-  worker: Processing,
-  task: Delivered,
-  context: HandlerContext,
-): Promise<void> {
+export async function processJob(worker: Processing, task: Delivered): Promise<void> {
   const { store, opts, processor, emit } = worker;
   const owner: JobOwner = {
     store,
@@ -77,7 +72,7 @@ export async function processJob(
     result = JSON.stringify(job.returnvalue ?? undefined);
   } catch (thrown) {
     // A job that fails because its process shuts down must keep its attempt.
-    if (context.signal.aborted) throw thrown;
+    if (task.signal.aborted) throw thrown;
     const error = failureOf(thrown);
     // Processors end their retries by changing `opts.attempts` or `attemptsMade`.
     const hasAttempts = hasAttemptsLeft(job);

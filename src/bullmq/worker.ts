@@ -165,8 +165,8 @@ export class Worker<
           reject(error);
         },
       };
-      const native: NativeWorker<unknown> = tasks.work(options, (task, context) =>
-        this.#track(native, processJob(this.#processing, task, context)),
+      const native: NativeWorker<unknown> = tasks.work(options, (task) =>
+        this.#track(native, processJob(this.#processing, task)),
       );
       native.finished().then(resolve, reject);
       this.#native = native;

@@ -1,12 +1,13 @@
-/** One run of a user's handler. Its signal aborts on a lost lease or epoch, close or timeout. */
+/** A handler's work on one delivery or step, with its only abort signal. */
 import { offAbort, onAbort } from "../base/abort.ts";
 import type { Clock, Timer } from "../base/time/clock.ts";
 import { limits } from "../base/limits.ts";
+import type { Placed, PlacedSet } from "../base/placed-set.ts";
 import { TimeoutError } from "./workflows/errors.ts";
 
 /** The second argument of a handler. */
 export interface HandlerContext {
-  /** Aborted on timeout, when the work is lost or cancelled, and when the database is closed. */
+  /** Aborted on timeout, when the work is lost or cancelled, and when the worker is closed. */
   readonly signal: AbortSignal;
 }
 
@@ -22,48 +23,50 @@ export class HandlerTimeout extends TimeoutError {
   }
 }
 
-export class Attempt implements HandlerContext {
-  readonly #sources: readonly Abortable[];
-  #controller: AbortController | undefined;
-  /** Removes the listeners from the sources, which outlive the attempt. */
-  #detach: (() => void)[] = [];
-  #ended: Error | undefined;
-  readonly #timer: Timer | undefined;
-  #timedOut: ((error: HandlerTimeout) => void) | undefined;
-  #isRunning = false;
+/** The worker for which attempts run. */
+export interface AttemptWatch {
+  /** The attempts that have not ended. */
+  readonly attempts: PlacedSet<Attempt>;
+  /** A handler ignores its timeout. */
+  overdue(): void;
+}
 
-  /**
-   * The signals of `sources` are read only when the handler reads its own. `onOverdue` is called
-   * if the handler ignores its timeout.
-   */
+export class Attempt implements HandlerContext, Placed {
+  place = 0;
+  readonly #clock: Clock;
+  readonly #timeoutMs: number | undefined;
+  readonly #sources: readonly Abortable[];
+  readonly #watch: AttemptWatch | undefined;
+  #controller: AbortController | undefined;
+  /** Removes the listeners from the sources, which outlive the attempt. Absent after its end. */
+  #detach: (() => void)[] | undefined = [];
+  #interruptedBy: Error | undefined;
+  #timer: Timer | undefined;
+  #reject: ((error: Error) => void) | undefined;
+
+  /** The signals of `sources` are read only when the handler reads its own. */
   constructor(
     clock: Clock,
     timeoutMs: number | undefined,
     sources: readonly Abortable[],
-    onOverdue?: () => void,
+    watch?: AttemptWatch,
   ) {
+    this.#clock = clock;
+    this.#timeoutMs = timeoutMs;
     this.#sources = sources;
-    if (timeoutMs === undefined) return;
-    this.#timer = clock.after(timeoutMs, () => {
-      const error = new HandlerTimeout(timeoutMs);
-      this.#ended = error;
-      this.#timedOut?.(error);
-      // Give the work back first, so that a handler that ignores the signal finds it gone.
-      clock.soon(() => this.#controller?.abort(error));
-      if (onOverdue !== undefined)
-        clock.after(limits.timeoutGraceMs, () => this.#isRunning && onOverdue());
-    });
+    this.#watch = watch;
+    watch?.attempts.add(this);
   }
 
   get signal(): AbortSignal {
     if (this.#controller !== undefined) return this.#controller.signal;
     const controller = new AbortController();
     this.#controller = controller;
-    if (this.#ended !== undefined) controller.abort(this.#ended);
+    if (this.#interruptedBy !== undefined) controller.abort(this.#interruptedBy);
     for (const { signal } of this.#sources) {
       const abort = (): void => controller.abort(signal.reason);
       if (signal.aborted) abort();
-      else {
+      else if (this.#detach !== undefined) {
         onAbort(signal, abort);
         this.#detach.push(() => offAbort(signal, abort));
       }
@@ -71,27 +74,45 @@ export class Attempt implements HandlerContext {
     return controller.signal;
   }
 
-  /** Resolves with the handler's result, or rejects with HandlerTimeout. */
-  async run<T>(handler: () => T | Promise<T>): Promise<T> {
-    if (this.#timer === undefined) return await handler();
+  get timedOut(): boolean {
+    return this.#interruptedBy instanceof HandlerTimeout;
+  }
+
+  /** Settles like the handler, unless it is interrupted. Each call has the whole timeout. */
+  run<T>(handler: () => T | Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
-      this.#timedOut = reject;
-      // A handler that throws before its first await rejects as well.
-      this.#isRunning = true;
-      new Promise<T>((settle) => settle(handler()))
-        .then(resolve, reject)
-        .finally(() => (this.#isRunning = false));
+      if (this.#interruptedBy !== undefined) throw this.#interruptedBy;
+      this.#reject = reject;
+      const timeoutMs = this.#timeoutMs;
+      if (timeoutMs !== undefined)
+        this.#timer = this.#clock.after(timeoutMs, () => this.#timeOut(timeoutMs));
+      const handled = Promise.resolve(handler());
+      if (timeoutMs !== undefined) {
+        const cancel = (): void => this.#timer?.cancel();
+        handled.then(cancel, cancel);
+      }
+      handled.then(resolve, reject);
     });
   }
 
-  get timedOut(): boolean {
-    return this.#ended !== undefined;
+  /** Makes {@link run} reject, although the handler may go on. */
+  interrupt(error: Error): void {
+    this.#interruptedBy ??= error;
+    this.#reject?.(error);
+    // Give the work back first, so that a handler that ignores the signal finds it gone.
+    this.#clock.soon(() => this.#controller?.abort(error));
   }
 
   end(): void {
-    this.#timer?.cancel();
-    this.#timedOut = undefined;
-    // A handler that timed out may still run, so its listeners stay.
-    if (!this.timedOut) for (const detach of this.#detach.splice(0)) detach();
+    if (!this.timedOut) this.#timer?.cancel();
+    this.#watch?.attempts.delete(this);
+    for (const detach of this.#detach ?? []) detach();
+    this.#detach = this.#reject = undefined;
+  }
+
+  #timeOut(timeoutMs: number): void {
+    const watch = this.#watch;
+    this.interrupt(new HandlerTimeout(timeoutMs));
+    this.#timer = watch && this.#clock.after(limits.timeoutGraceMs, () => watch.overdue());
   }
 }

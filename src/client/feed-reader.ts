@@ -1,9 +1,12 @@
 /** Reads a feed of tasks or document events, until a signal, an error or a close ends it. */
 import { offAbort, onAbort } from "../base/abort.ts";
+import type { StopOptions } from "./stop-options.ts";
 
 /** A background activity. Closing the database stops it. */
 export interface Running {
   close(): void;
+  /** Only a worker has this. */
+  stop?(options: StopOptions): Promise<void>;
 }
 
 export interface FeedListener {

@@ -17,7 +17,7 @@ export function giveBack(channel: Channel, asked: AnyRequest, response: object):
   if (asked.verb === "queue.pop")
     void giveBackTasks(channel, asked.request.queue, (response as ResponseOf<"queue.pop">).tasks);
   if (asked.verb === "session.take")
-    giveBackSessions(channel, (response as ResponseOf<"session.take">).sessions);
+    void giveBackSessions(channel, (response as ResponseOf<"session.take">).sessions);
 }
 
 /** Never rejects. */
@@ -30,11 +30,15 @@ export async function giveBackTasks(
     await channel.call("queue.nack", giveBackRequest(queue, tasks, channel.level)).catch(() => {});
 }
 
-export function giveBackSessions(channel: Channel, sessions: readonly DeliveredSession[]): void {
-  for (const { session, epoch } of sessions) {
-    const sent = supports(channel.level, "sessionTurns")
+/** Never rejects. */
+export async function giveBackSessions(
+  channel: Channel,
+  sessions: readonly DeliveredSession[],
+): Promise<void> {
+  const sent = sessions.map(({ session, epoch }) =>
+    supports(channel.level, "sessionTurns")
       ? channel.call("session.turn", { session, epoch, next: "release" })
-      : channel.call("session.store", { session, epoch, afterMs: 0 });
-    sent.catch(() => {});
-  }
+      : channel.call("session.store", { session, epoch, afterMs: 0 }),
+  );
+  await Promise.allSettled(sent);
 }

@@ -73,6 +73,8 @@ export interface RecordedOperation<V extends Verb = Verb, Result = unknown> {
    * each refusal, and may throw to give up.
    */
   readonly onFull?: ((error: unknown, tries: number) => void) | undefined;
+  /** How long its group is retried beyond the client's `timeout`. */
+  readonly extraMs?: number;
 }
 
 export type RecordOne = <V extends Verb, Result = ResponseOf<V>>(
@@ -328,13 +330,16 @@ export class GroupSession<In, Out = In> {
   }
 
   /** The parts of every operation on the session. Throws TrubaError FENCED unless it is held. */
-  #owned(): Pick<RecordedOperation, "key" | "undone" | "onFull"> & { request: SessionHandle } {
+  #owned(): Pick<RecordedOperation, "key" | "undone" | "onFull" | "extraMs"> & {
+    request: SessionHandle;
+  } {
     const { held, keeper } = Session.partsOf(this.#session);
     held.mustBeHeld();
     return {
       request: { session: held.session, epoch: held.epoch },
       key: { text: held.session, of: "session" },
       onFull: held.onFull,
+      extraMs: held.extraRetryMs,
       undone(code, error) {
         if (isSessionLoss(code)) keeper.lose(held, error);
       },

@@ -212,6 +212,7 @@ export class Group {
       request,
       key: { text: keeper.queue, of: "queue" },
       onFull: verb === "queue.ack" ? (error) => keeper.keepWaiting(held, error) : undefined,
+      extraMs: held.extraRetryMs,
       done() {
         keeper.settleByGroup(held, verb === "queue.ack" ? "acknowledged" : "given back");
       },
@@ -256,8 +257,10 @@ export class Group {
         if (recorded.every((one) => one.onFull === undefined)) throw error;
         for (const one of recorded) one.onFull?.(error, tries);
       };
+      const extraMs = recorded.reduce((most, one) => Math.max(most, one.extraMs ?? 0), 0);
       const send = (ready: readonly AnyRequest[], turn: WriteOptions) => {
-        const write = (fullWait: FullNodeWait) => caller.atomic(ready, { ...turn, fullWait });
+        const write = (fullWait: FullNodeWait) =>
+          caller.atomic(ready, { ...turn, fullWait, extraMs });
         return caller.whileFull(write, onFull, options);
       };
       responses = await (requests instanceof Promise

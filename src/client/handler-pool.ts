@@ -1,12 +1,11 @@
 /** The life cycle shared by queue workers and session handlers. */
 import { offAbort, onAbort } from "../base/abort.ts";
 import { captureContext, type InContext } from "../base/async-context.ts";
-import type { Clock } from "../base/time/clock.ts";
 import { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
+import { PlacedSet } from "../base/placed-set.ts";
 import { guardMethods } from "../base/surplus-arguments.ts";
-import type { Logger } from "../base/logger.ts";
-import { type Abortable, Attempt } from "./attempt.ts";
+import { type Abortable, Attempt, type AttemptWatch } from "./attempt.ts";
 import { Backoff, type BackoffOptions } from "./backoff.ts";
 import type { Caller } from "./caller.ts";
 import { ErrorReporter, type OnError } from "./error-reporter.ts";
@@ -15,7 +14,7 @@ import type { Running } from "./feed-reader.ts";
 import type { Isolation, Member, Suspect } from "./isolation.ts";
 import { takeWorkerName } from "./named-workers.ts";
 import { atLeastOne, functionGiven, nameGiven } from "./options.ts";
-import type { StopWait } from "./stop-wait.ts";
+import { type StopOptions, stopTimeoutMs } from "./stop-options.ts";
 
 export interface PoolOptions<Subject> {
   readonly name?: string;
@@ -32,7 +31,7 @@ const forSuspect = "isolation";
 export abstract class HandlerPool<Subject> implements AsyncDisposable, Running {
   static {
     guardMethods(this, "worker", {
-      only: ["stop", "finished", "close", "pause", "resume", "setConcurrency"],
+      only: ["finished", "close", "pause", "resume", "setConcurrency"],
     });
   }
 
@@ -41,38 +40,41 @@ export abstract class HandlerPool<Subject> implements AsyncDisposable, Running {
   protected readonly inContext: InContext;
   protected readonly isolation: Isolation;
   readonly #member: Member;
-  readonly #logger: Logger;
+  readonly #caller: Caller;
   readonly #name: string | undefined;
   #freeName: (() => void) | undefined;
-  readonly #clock: Clock;
-  readonly #stopWait: StopWait;
   readonly #running: Set<Running>;
   readonly #signal: AbortSignal | undefined;
   readonly #reporter: ErrorReporter<Subject>;
   readonly #timeoutMs: number | undefined;
-  /** Aborted when the database is closed while handlers are running. */
+  /** Aborted when the worker is closed while handlers are running. */
   readonly #closed = new AbortController();
   /** The result of {@link finished}, once that was called. */
   #finished: Promise<void> | undefined;
   #onStop: (() => void) | undefined;
-  #onIdle: (() => void) | undefined;
-  readonly #onOverdue = (): void => this.#reporter.overdue();
+  #onEnd = (): void => {};
+  /** Resolves once the worker has stopped, and holds nothing. */
+  readonly #ended = new Promise<void>((resolve) => (this.#onEnd = resolve));
+  readonly #watch: AttemptWatch = {
+    attempts: new PlacedSet(),
+    overdue: () => this.#reporter.overdue(),
+  };
   /** The pool takes no work while any of these reasons holds. */
   readonly #suspensions = new Set<string>();
   #concurrency: number;
   #isTaking = true;
+  /** Set once the timeout of a stop has passed. */
+  #isInterrupted = false;
   #failure: Error | undefined;
 
   /** `of` names the queue or kind in the log. */
   constructor(caller: Caller, running: Set<Running>, of: string, options: PoolOptions<Subject>) {
-    this.#clock = caller.clock;
-    this.#stopWait = caller.stopWait;
-    this.#logger = caller.logger;
+    this.#caller = caller;
     this.isolation = caller.isolation;
     this.#member = {
       of,
       isTaking: () => this.#isTaking,
-      settled: async () => this.givenBack?.(),
+      settled: () => this.givenBack(),
       follow: () => this.suspend(forSuspect, this.isolation.pauses(this.#member)),
     };
     this.inContext = captureContext();
@@ -87,14 +89,21 @@ export abstract class HandlerPool<Subject> implements AsyncDisposable, Running {
   }
 
   /**
-   * Stops taking work and waits for running handlers. Rejects if an error stopped the worker.
+   * Stops taking work and waits for running handlers. The worker then holds nothing. Handlers that
+   * outlast `timeout` are aborted, and their work goes back uncounted. Rejects if an error stopped
+   * the worker.
    *
-   * It then waits up to 5 s for an absent node, and reports unconfirmed results to `onError`.
-   * @example await worker.stop(); // at SIGTERM and SIGINT, before db.close()
+   * It also waits up to 5 s for an absent node, and reports unconfirmed results to `onError`.
+   * @example await worker.stop({ timeout: "20s" });
    */
-  stop(): Promise<void> {
+  stop(options?: StopOptions): Promise<void>;
+  stop(): Promise<void>;
+  stop(...given: unknown[]): Promise<void> {
+    const timeoutMs = stopTimeoutMs(given, "worker.stop", this.#caller.logger);
     this.#stopTaking();
-    return this.finished();
+    if (timeoutMs === undefined) return this.finished();
+    const timer = this.#caller.clock.after(timeoutMs, () => this.#interrupt(timeoutMs));
+    return this.finished().finally(() => timer.cancel());
   }
 
   /**
@@ -111,9 +120,7 @@ export abstract class HandlerPool<Subject> implements AsyncDisposable, Running {
    * @example worker.close();
    */
   close(): void {
-    this.#stopTaking();
-    this.stopRenewals();
-    this.#closed.abort(new TrubaError("CLOSED", "the database was closed"));
+    this.#abort(new TrubaError("CLOSED", "the database was closed"));
   }
 
   /**
@@ -170,8 +177,8 @@ export abstract class HandlerPool<Subject> implements AsyncDisposable, Running {
   /** Called once, when the pool stops for good. */
   protected abstract unsubscribe(): void;
   protected abstract stopRenewals(): void;
-  /** Resolves when prefetched work has been returned to the node. */
-  protected givenBack?(): Promise<void>;
+  /** Resolves when the work that was prefetched, or on its way, is back at the node. */
+  protected abstract givenBack(): Promise<void>;
 
   protected get isTaking(): boolean {
     return this.#isTaking;
@@ -201,7 +208,7 @@ export abstract class HandlerPool<Subject> implements AsyncDisposable, Running {
     if (this.isolation.pauses(this.#member)) this.#member.follow();
     if (this.#name !== undefined) {
       const named = { name: this.#name, of: this.#member.of };
-      this.#freeName = takeWorkerName(named, this.#stopTaking, this.#logger);
+      this.#freeName = takeWorkerName(named, this.#stopTaking, this.#caller.logger);
     }
     if (this.#signal?.aborted === true) this.#stopTaking();
     else onAbort(this.#signal, this.#stopTaking);
@@ -218,9 +225,9 @@ export abstract class HandlerPool<Subject> implements AsyncDisposable, Running {
     return this.isolation.run(this.#member, { ...suspect, mayStart });
   }
 
-  /** Starts an attempt that aborts when any of `holders` aborts or the database is closed. */
+  /** Starts an attempt that aborts when any of `holders` aborts or the worker is closed. */
   protected attempt(holders: readonly Abortable[], timeoutMs = this.#timeoutMs): Attempt {
-    return new Attempt(this.#clock, timeoutMs, [...holders, this.#closed], this.#onOverdue);
+    return new Attempt(this.#caller.clock, timeoutMs, [...holders, this.#closed], this.#watch);
   }
 
   protected report(error: unknown, subject: Subject | undefined, facts: object): void {
@@ -251,18 +258,40 @@ export abstract class HandlerPool<Subject> implements AsyncDisposable, Running {
 
   protected maybeFinish(): void {
     if (this.#isTaking || this.isBusy()) return;
-    this.#running.delete(this);
     this.isolation.leave(this.#member);
-    this.#onIdle?.();
+    // An interrupted handler may have begun to write its result.
+    const written = this.#isInterrupted && this.#caller.resultsWritten();
+    void Promise.all([this.givenBack(), written]).then(() => {
+      this.#running.delete(this);
+      this.#onEnd();
+    });
+  }
+
+  #abort(reason: TrubaError): void {
+    this.#stopTaking();
+    this.stopRenewals();
+    this.#closed.abort(reason);
+  }
+
+  #interrupt(timeoutMs: number): void {
+    const { attempts } = this.#watch;
+    if (attempts.size === 0) return;
+    const text = `the worker of ${this.#member.of} aborts its running handlers, because its stop has taken ${timeoutMs} ms`;
+    const reason = new TrubaError("CLOSED", text);
+    this.warnRarely("stop", text);
+    this.#isInterrupted = true;
+    this.#abort(reason);
+    // As at `db.close()`, handlers get one turn to react to their signals.
+    this.#caller.clock.soon(() => {
+      for (const attempt of attempts) attempt.interrupt(reason);
+    });
   }
 
   /** Writes that outlast the wait go on, because the program may keep its database open. */
   async #finish(): Promise<void> {
     if (this.#isTaking) await new Promise<void>((resolve) => (this.#onStop = resolve));
-    const idle = new Promise<void>((resolve) => (this.#onIdle = resolve));
-    this.maybeFinish();
-    const settled = idle.then(() => this.givenBack?.());
-    if (!(await this.#stopWait.until(settled, () => this.isWorking())) && this.isBusy()) {
+    const isWorking = (): boolean => !this.#isInterrupted && this.isWorking();
+    if (!(await this.#caller.stopWait.until(this.#ended, isWorking)) && this.isBusy()) {
       const cause = new TrubaError(
         "NOCONNECTION",
         `no response within ${limits.clientStopMaxMs} ms`,

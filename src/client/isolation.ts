@@ -20,7 +20,7 @@ export interface Member {
   /** Names its queue, kind or workflow. */
   readonly of: string;
   isTaking(): boolean;
-  /** Resolves when the node has confirmed its settlements. Never rejects. */
+  /** Resolves when the node has its settlements, and the work that was on its way. Never rejects. */
   settled(): Promise<void>;
   /** {@link Isolation.pauses} may have changed. */
   follow(): void;
@@ -54,8 +54,6 @@ interface Turn {
   decide(starts: boolean): void;
 }
 
-/** The time in which deliveries that were on their way arrive, and go back. */
-const arrivalMs = 100;
 /** How often the line is checked for suspects that must go back. */
 const checkMs = 1_000;
 /** The pause of a worker that has given back a suspect, which is due again at once. */
@@ -180,7 +178,6 @@ export class Isolation {
       `the workers of this process pause so that ${suspect.name} of ${member.of} runs alone, because it may have crashed an earlier worker`,
     );
     this.#pause(true);
-    await this.#until(() => this.#line.size === 0, arrivalMs);
     await this.#drained();
   }
 

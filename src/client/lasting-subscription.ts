@@ -72,12 +72,14 @@ export class LastingSubscription<Item> {
     this.#options.caller.clock.soon(() => this.#flush());
   }
 
-  /** Stops deliveries. */
-  close(): void {
+  /** Stops deliveries. Resolves after `earlier`, once the items that were on their way are back. */
+  close(earlier: Promise<void>): Promise<void> {
     this.#open = false;
     this.#retry?.cancel();
     this.#current?.close();
+    const drained = this.#current?.drained?.();
     this.#maybeRelease();
+    return earlier.then(() => drained);
   }
 
   #maybeRelease(): void {

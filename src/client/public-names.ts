@@ -1,6 +1,7 @@
 /** The exports shared by the package's two entry points. Nothing else imports this file. */
 export { type ErrorCode, TrubaError } from "../base/errors.ts";
 export type { HandlerContext } from "./attempt.ts";
+export type { StopOptions } from "./stop-options.ts";
 export type { BackoffOptions } from "./backoff.ts";
 export type { CallLimits, ListOptions, WriteOptions } from "./caller.ts";
 export type { GroupRefusal } from "../protocol/channel.ts";

@@ -2,10 +2,11 @@
  * Moves held tasks or sessions to the client's next connection, while their handlers keep running.
  *
  * The client cannot tell a dead node, whose work is reserved, from a broken connection, after which
- * another worker may have the work. So it gives up after the grace period. A reclaim has no request
- * id: it is idempotent, and each attempt must take effect for its own connection.
+ * another worker may have the work. So it gives up after the grace period, unless it learns that
+ * PostgreSQL is away: the work then goes on until its lease ends. A reclaim has no request id: it is
+ * idempotent, and each attempt must take effect for its own connection.
  */
-import { TrubaError } from "../base/errors.ts";
+import { hasCode, TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import { afterSilence } from "../base/time/clock.ts";
 import { pause } from "../base/time/pause.ts";
@@ -17,6 +18,8 @@ export interface Reclaim<Item, Response> {
   readonly items: readonly Item[];
   /** Shortens the grace period. */
   readonly maxMs?: number;
+  /** Whether any of them is still held. */
+  isWanted(): boolean;
   send(options: CallOptions): Promise<Response>;
   answered(response: Response): void;
   /** The node has refused, or with NOCONNECTION, has not answered in time. */
@@ -56,14 +59,22 @@ export class Reclaims<Item> {
     reclaim: Reclaim<Item, Response>,
     state: { isStale: boolean },
   ): Promise<void> {
-    const { clock } = this.#caller;
+    const { clock, channel } = this.#caller;
     const maxMs = Math.round(Math.min(limits.reclaimGraceMs, reclaim.maxMs ?? Infinity));
     const overdue = new AbortController();
     const text = `the connection was lost, and no node confirmed the holder within ${maxMs} ms`;
     const timer = afterSilence(clock, maxMs, () =>
       overdue.abort(new TrubaError("NOCONNECTION", text)),
     );
-    const options = { signal: overdue.signal, untilMs: clock.monotonicMs() + maxMs };
+    let options: CallOptions = { signal: overdue.signal, untilMs: clock.monotonicMs() + maxMs };
+    const failed = (error: unknown): undefined => {
+      if (hasCode(error, "NOQUORUM") && channel.isOnDatabase === true) {
+        timer.cancel();
+        options = {};
+      }
+      if (options.signal === undefined && !reclaim.isWanted()) throw error;
+      return ignoreTransient(error);
+    };
     const end = (): void => {
       timer.cancel();
       for (const item of reclaim.items) this.#pending.delete(item);
@@ -72,7 +83,7 @@ export class Reclaims<Item> {
     try {
       for (;;) {
         state.isStale = false;
-        response = await reclaim.send(options).catch(ignoreTransient);
+        response = await reclaim.send(options).catch(failed);
         if (response !== undefined && !state.isStale) break;
         await pause(clock, limits.reclaimRetryMs, overdue.signal);
       }

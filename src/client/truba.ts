@@ -50,6 +50,7 @@ import { nameGiven, type NamesOf, optionsOf } from "./options.ts";
 import { Queue } from "./queues/queue.ts";
 import { Records } from "./records.ts";
 import { Sessions } from "./sessions/sessions.ts";
+import { type StopOptions, stopTimeoutMs } from "./stop-options.ts";
 import { type OpenTelemetry, TracedCaller } from "./traced-caller.ts";
 import type {
   Schema,
@@ -81,7 +82,7 @@ export function clientTimeoutMs({ timeout = limits.clientTimeoutMs }: TrubaOptio
  */
 export class Truba implements AsyncDisposable {
   static {
-    guardMethods(this, "db", { counts: handleCounts });
+    guardMethods(this, "db", { counts: { ...handleCounts, stop: Infinity } });
   }
 
   readonly #caller: Caller;
@@ -289,9 +290,21 @@ export class Truba implements AsyncDisposable {
   }
 
   /**
+   * Stops all workers of tasks, sessions and workflows, as their own `stop` does. The database stays
+   * open. It never rejects.
+   * @example await db.stop({ timeout: "20s" }); // at SIGTERM, before db.close()
+   */
+  stop(options?: StopOptions): Promise<void>;
+  stop(): Promise<void>;
+  async stop(...given: unknown[]): Promise<void> {
+    const timeout = stopTimeoutMs(given, "db.stop", this.#caller.logger);
+    await Promise.allSettled([...this.#running].map(async (one) => one.stop?.({ timeout })));
+  }
+
+  /**
    * Stops workers, consumers and handlers, sends pending acknowledgements, and releases held tasks
-   * and sessions. It aborts the signals of running handlers; to let them finish, call their
-   * `stop()` first. An embedded node stops too.
+   * and sessions. It aborts the signals of running handlers; to let them finish, call
+   * {@link stop} first. An embedded node stops too.
    *
    * It waits up to 5 s for an absent node. A worker's `onError` then gets each unconfirmed result.
    * Other calls that were already sent have a second to get their responses.

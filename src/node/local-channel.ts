@@ -106,6 +106,10 @@ export class LocalChannel implements Channel {
     return this.isLossless && this.#requests.idRoom.isTight;
   }
 
+  get isOnDatabase(): boolean {
+    return this.#node.cluster.database !== undefined;
+  }
+
   get level(): number {
     return this.#requests.level;
   }
@@ -301,6 +305,7 @@ export class LocalChannel implements Channel {
         this.#subscriptions.delete(subscription);
         subscription.close();
       },
+      drained: () => subscription.drained?.(),
     };
   }
 

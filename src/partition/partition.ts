@@ -593,7 +593,9 @@ export class Partition implements ProposalTarget {
     const { watch, onCutOff } = this.#parts;
     // Wait for at least two ticks: a single leaderless tick may be an ordinary election.
     const warnAtTicks = Math.max(2, Math.ceil((watch?.deadAfterTicks ?? Infinity) / 2));
-    if (this.#admission.leaderlessTicks === warnAtTicks) onCutOff?.(this.id, false);
+    // A database is usually away for all nodes, and then nobody else can take their work.
+    if (this.#admission.leaderlessTicks === warnAtTicks && this.log.outage === undefined)
+      onCutOff?.(this.id, false);
     if (this.#leadership === undefined) return;
     const { writers } = this;
     for (const operation of this.#leadership.tick(writers)) this.propose(operation);

@@ -68,6 +68,8 @@ export interface Subscription {
   credit(count: number, ahead?: number): void;
   /** Stops deliveries. Delivered items stay held. */
   close(): void;
+  /** After `close`: resolves once the items that were on their way are back. Never rejects. */
+  drained?(): Promise<void> | undefined;
   /** Called after `close`, once no item is held. Some channels keep a stream open until then. */
   release?(): void;
   /** Set if the subscription itself holds its items, and the node reserves them for a reclaim. */
@@ -121,6 +123,8 @@ export interface Channel {
   readonly ignoresDocumentIds?: boolean;
   /** The node has last reported that it is ready, so a NOQUORUM concerns only some partitions. */
   readonly isNodeReady?: boolean;
+  /** The log is in PostgreSQL, so the node does not take work back when it loses its quorum. */
+  readonly isOnDatabase?: boolean;
   /** How often the channel has switched to another node. */
   readonly moves?: number;
   /** The channel is looking for another node, which the next request would go to. */

@@ -1,4 +1,4 @@
-/** A proxy in front of a node. It can drop one response and close the connection, or hang. */
+/** A proxy in front of a node. It can drop one response and close the connection, hang, or delay. */
 import { connect as dial, createServer, type Server, type Socket } from "node:net";
 import type { AddressInfo } from "node:net";
 import { listenLocally } from "../support/resources.ts";
@@ -11,6 +11,8 @@ export class LossyProxy implements AsyncDisposable {
   lost = 0;
   /** If set, the proxy drops all bytes but keeps the connections open. */
   hangs = false;
+  /** Delays all bytes, and the end of a connection, in each direction. */
+  delayMs = 0;
 
   private constructor(port: number) {
     this.#server = createServer((client) => this.#pass(client, dial(port, "127.0.0.1")));
@@ -55,20 +57,22 @@ export class LossyProxy implements AsyncDisposable {
         this.#sockets.delete(socket);
       }
     };
+    const later = (action: () => unknown): void =>
+      void (this.delayMs === 0 ? action() : setTimeout(action, this.delayMs));
     for (const socket of [client, node]) {
       this.#sockets.add(socket);
-      socket.on("error", end).on("close", end);
+      socket.on("error", () => later(end)).on("close", () => later(end));
     }
     client.on("data", (bytes) => {
       if (this.#isMeant?.(bytes) === true) {
         this.#isMeant = undefined;
         losing = true;
       }
-      if (!this.hangs) node.write(bytes);
+      if (!this.hangs) later(() => node.write(bytes));
     });
     node.on("data", (bytes) => {
       if (!losing) {
-        if (!this.hangs) client.write(bytes);
+        if (!this.hangs) later(() => client.write(bytes));
         return;
       }
       // A response proves that the node has executed the request.

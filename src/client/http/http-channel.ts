@@ -77,6 +77,7 @@ export class HttpChannel implements Channel {
   moves = 0;
   level = 1;
   isNodeReady = false;
+  isOnDatabase = false;
   readonly #noticeListeners: ((notice: Notice) => void)[] = [];
   readonly #options: HttpChannelOptions;
   readonly #streams = new Set<HttpStream>();
@@ -170,9 +171,9 @@ export class HttpChannel implements Channel {
     const path = `/v1/queues/${encodeURIComponent(queue)}/tasks${query}`;
     return this.#stream(path, sink, (late) => {
       const returned = giveBackTasks(this, queue, late);
-      if (demand.detached !== true) return;
+      if (demand.detached !== true) return returned;
       this.#awaitedCount++;
-      void returned.then(() => this.#awaitedCount--);
+      return returned.then(() => void this.#awaitedCount--);
     });
   }
 
@@ -243,13 +244,14 @@ export class HttpChannel implements Channel {
     // Version 0.3.0 has no cluster id. It also ignores the request ids of document changes.
     this.ignoresDocumentIds = status.clusterId === undefined;
     this.isNodeReady = status.ready;
+    this.isOnDatabase = status.database !== undefined;
     if (!status.ready) this.#failover.failed(url);
   }
 
   async close(): Promise<void> {
     if (this.#state === "closed") return;
     this.#state = "closing";
-    await Promise.all([...this.#streams].map((stream) => stream.finish()));
+    await Promise.all([...this.#streams].map((stream) => stream.finish(limits.clientCloseWaitMs)));
     await delayInTicks(this.#options.clock, limits.clientCloseWaitMs, () => this.#awaitedCount > 0);
     this.#state = "closed";
     for (const controller of this.#inFlight) controller.abort(channelClosed());
@@ -287,11 +289,12 @@ export class HttpChannel implements Channel {
   #stream<Item>(
     path: string,
     sink: SubscriptionSink<Item>,
-    tooLate?: (items: readonly Item[]) => void,
+    tooLate?: (items: readonly Item[]) => Promise<void>,
   ): HttpStream {
     if (this.#state !== "open") throw channelClosed();
     const stream = new HttpStream({
       countsLaterCrash: tooLate !== undefined && supports(this.level, "isolation"),
+      confirmsStop: supports(this.level, "stoppedEvent"),
       clock: this.#options.clock,
       open: async (signal) => {
         const chosen = this.#nodeChosen();

@@ -13,6 +13,7 @@ import { tryInOrder } from "../node-search.ts";
 
 /** The fields of `/v1/status` that a client reads. Version 0.3.0 has no id and no nodes. */
 export interface NodeStatus {
+  readonly database?: object;
   readonly timeMs: number;
   readonly ready: boolean;
   readonly clusterId?: string;

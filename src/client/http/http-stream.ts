@@ -19,6 +19,7 @@ import {
   type HttpExchange,
   itemsFrom,
   post,
+  queryText,
   errorInResponse,
 } from "./http-wire.ts";
 
@@ -30,11 +31,13 @@ export interface HttpStreamParts {
   send(sent: HttpExchange): Promise<unknown>;
   notice(notice: Notice): void;
   /** Set if the stream delivers tasks or sessions. Gives back those that arrive after `close`. */
-  readonly tooLate: ((items: readonly unknown[]) => void) | undefined;
+  readonly tooLate: ((items: readonly unknown[]) => Promise<void>) | undefined;
   /** True if the node was asked to reserve them for a reclaim. */
   readonly reclaims: boolean;
   /** True if the node can stop deliveries, and still count a later crash. */
   readonly countsLaterCrash: boolean;
+  /** True if the node can send the event `stopped` after the last item. */
+  readonly confirmsStop: boolean;
   readonly sink: SubscriptionSink<unknown>;
   /** The stream has ended. */
   over(): void;
@@ -59,6 +62,10 @@ export class HttpStream implements Subscription {
   /** Resolves when the node has confirmed the graceful close, or the stream has ended. */
   readonly #stopped: Promise<void>;
   #onStopped = (): void => {};
+  /** Resolves when no more items can arrive. */
+  readonly #lastItem: Promise<void>;
+  #onLastItem = (): void => {};
+  readonly #returns: Promise<void>[] = [];
   #state: "open" | "closing" | "over" = "open";
   /** Set once no handler works on its items. */
   #isFinishing = false;
@@ -67,6 +74,7 @@ export class HttpStream implements Subscription {
   constructor(parts: HttpStreamParts) {
     this.#parts = parts;
     this.#stopped = new Promise((resolve) => (this.#onStopped = resolve));
+    this.#lastItem = new Promise((resolve) => (this.#onLastItem = resolve));
   }
 
   get reclaim(): SendReclaim | undefined {
@@ -117,20 +125,25 @@ export class HttpStream implements Subscription {
     this.#flush();
   }
 
-  release(): void {
-    void this.finish();
+  async drained(): Promise<void> {
+    await this.#lastItem;
+    await Promise.all(this.#returns);
   }
 
-  /** Closes gracefully, so that items in flight are returned uncounted. Waits at most a second. */
-  async finish(): Promise<void> {
+  release(): void {
+    void this.finish(limits.clientStopMaxMs);
+  }
+
+  /** Closes gracefully, so that items in flight are returned uncounted. */
+  async finish(maxMs: number): Promise<void> {
     if (this.#parts.tooLate !== undefined) {
       const mustRepeat =
         this.#state === "closing" && this.#parts.countsLaterCrash && !this.#isFinishing;
       this.#isFinishing = true;
       if (mustRepeat) this.#flush();
       else this.close();
-      const timer = this.#parts.clock.after(1_000, this.#onStopped);
-      await this.#stopped;
+      const timer = this.#parts.clock.after(maxMs, () => this.#abort());
+      await Promise.all([this.#stopped, this.#lastItem]);
       timer.cancel();
     }
     this.#abort();
@@ -140,6 +153,7 @@ export class HttpStream implements Subscription {
     if (this.#state === "over") return;
     this.#state = "over";
     this.#onStopped();
+    this.#onLastItem();
     for (const wake of this.#idWaiters.splice(0)) wake();
     this.#watch?.cancel();
     this.#controller.abort();
@@ -167,6 +181,7 @@ export class HttpStream implements Subscription {
     // Document events need no conversion.
     else if (event === "snapshot" || event === "change") this.#items([value as object]);
     else if (event === "notice") this.#parts.notice(fromWire(value) as Notice);
+    else if (event === "stopped") this.#onLastItem();
     else if (event === "ended") this.#ended(errorFrom(value, 500));
   }
 
@@ -186,17 +201,15 @@ export class HttpStream implements Subscription {
 
   #items(items: readonly object[]): void {
     if (this.#state === "open") this.#parts.sink.items(items);
-    else if (this.#state === "closing") this.#parts.tooLate?.(items);
+    else if (this.#state === "closing" && this.#parts.tooLate !== undefined)
+      this.#returns.push(this.#parts.tooLate(items));
   }
 
   /** Sends the close or the new credit, once the id is known. */
   #flush(): void {
     if (this.#id === undefined) return;
     const path = `subscriptions/${this.#id}`;
-    if (this.#state !== "open" && this.#parts.countsLaterCrash && !this.#isFinishing)
-      return void this.#tell({ method: "DELETE", path: `/v1/${path}?working=true` });
-    if (this.#state !== "open")
-      return void this.#tell({ method: "DELETE", path: `/v1/${path}` }).then(this.#onStopped);
+    if (this.#state !== "open") return void this.#stop(`/v1/${path}`);
     if (this.#isSendingCredit || (this.#credit === 0 && this.#ahead === undefined)) return;
     const credit = { count: this.#credit, ahead: this.#ahead };
     this.#credit = 0;
@@ -206,6 +219,18 @@ export class HttpStream implements Subscription {
       this.#isSendingCredit = false;
       if (this.#state === "open") this.#flush();
     });
+  }
+
+  async #stop(path: string): Promise<void> {
+    const isWorking = this.#parts.countsLaterCrash && !this.#isFinishing;
+    const { confirmsStop } = this.#parts;
+    const query = queryText({
+      working: isWorking ? "true" : undefined,
+      confirm: confirmsStop ? "true" : undefined,
+    });
+    await this.#parts.send({ method: "DELETE", path: path + query }).catch(this.#onLastItem);
+    if (!confirmsStop) this.#onLastItem();
+    if (!isWorking) this.#onStopped();
   }
 
   /** If a control request is lost, the stream has ended too. */

@@ -105,6 +105,7 @@ export class Consumer<Out, ResultInput = unknown>
       if (this.#window !== undefined) this.#yieldedAtMs = clock.monotonicMs();
       return { done: false, value: await taskOf(held, this.#parts.keeper, this.#parts) };
     } while (await this.#wait());
+    await this[Symbol.asyncDispose]();
     return { done: true, value: undefined };
   }
 
@@ -128,7 +129,7 @@ export class Consumer<Out, ResultInput = unknown>
 
   async [Symbol.asyncDispose](): Promise<void> {
     this.close();
-    await this.#parts.caller.stopWait.until(this.#parts.keeper.settled());
+    await this.#parts.caller.stopWait.until(this.#reader.feed.givenBack());
   }
 
   async #wait(): Promise<boolean> {

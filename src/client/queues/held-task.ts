@@ -4,6 +4,7 @@
  */
 import { assert } from "../../base/assert.ts";
 import { TrubaError } from "../../base/errors.ts";
+import type { Abortable } from "../attempt.ts";
 import { isFinalStop } from "../unknown-outcome.ts";
 import type { Placed } from "../../base/placed-set.ts";
 import type { DeliveredTask, Int64, Lease } from "../../protocol/verbs/requests.ts";
@@ -86,6 +87,8 @@ export class HeldTask implements Placed {
   receivedMs = 0;
   /** The subscription that has delivered it. Its holder may have had several. */
   subscription: { finished(): void; holdAgain(): SendReclaim | undefined } | undefined;
+  /** Set once a worker handles it. The application then gets the signal of that attempt. */
+  attempt: Abortable | undefined;
   /** Reports the refusal that began a wait for space. Default: it is logged. */
   onFull: ((error: unknown) => void) | undefined;
   #fate: TaskFate = "held";
@@ -147,9 +150,9 @@ export class HeldTask implements Placed {
     return this.holder?.isDetached === true && !this.isUnstarted;
   }
 
-  /** How long a request about it is retried beyond the client's `timeout`. */
+  /** How long a request about it is retried beyond the client's `timeout`. Not after a `pop`. */
   get extraRetryMs(): number {
-    return this.holder?.isDetached === true ? this.#grantedMs : 0;
+    return this.holder !== undefined || this.#use === "running" ? this.#grantedMs : 0;
   }
 
   get leaseEndsAtMs(): number {
@@ -194,12 +197,6 @@ export class HeldTask implements Placed {
   get wasStopped(): boolean {
     const signal = this.#controller?.signal;
     return signal?.aborted === true && signal.reason instanceof TaskStopped;
-  }
-
-  /** For a task without a holder that may have to wait. */
-  setAside(): void {
-    assert(this.#use === "taken" && this.holder === undefined, "a task in use is set aside");
-    this.#use = "prefetched";
   }
 
   take(): void {

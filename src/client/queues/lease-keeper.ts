@@ -325,6 +325,7 @@ export class LeaseKeeper {
       };
       this.#reclaims.start({
         items,
+        isWanted: () => unsettled().length > 0,
         send: (options) => send("queue.reclaim", { queue, leases: items.map(leaseOf) }, options),
         answered: ({ lost, stopping }) => {
           this.#stop(stopping);

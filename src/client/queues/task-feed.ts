@@ -48,6 +48,7 @@ export class TaskFeed implements TaskHolder {
   #started = 0;
   #isCautious = false;
   #overdueTimer: Timer | undefined;
+  #drained = Promise.resolve();
 
   constructor(
     { keeper }: { readonly keeper: LeaseKeeper },
@@ -200,6 +201,11 @@ export class TaskFeed implements TaskHolder {
     this.suspend();
   }
 
+  /** Resolves when the tasks of its closed subscriptions are back, and all settlements are made. */
+  givenBack(): Promise<void> {
+    return this.#drained.then(() => this.#keeper.settled());
+  }
+
   get #wantsCaution(): boolean {
     return this.#options.cautious && this.#keeper.caller.supports("cautiousPrefetch");
   }
@@ -222,7 +228,7 @@ export class TaskFeed implements TaskHolder {
   }
 
   #unsubscribe(): void {
-    this.#subscription?.close();
+    this.#drained = this.#subscription?.close(this.#drained) ?? this.#drained;
     this.#subscription = undefined;
   }
 }

@@ -226,11 +226,12 @@ export class Task<Out, ResultInput = unknown> implements AsyncDisposable {
   }
 
   /**
-   * Aborted with TrubaError LEASELOST when the task is cancelled or the lease is lost. If its workflow
-   * run has stopped it, you still hold the task: `ack` it if the work is done, or else `nack` it.
+   * Aborted when the task is cancelled or its lease is lost (LEASELOST), at the worker's `timeout`,
+   * and when the worker is closed. If its workflow run has stopped it, you still hold the task: `ack`
+   * it if the work is done, or else `nack` it.
    */
   get signal(): AbortSignal {
-    return this.#held.signal;
+    return (this.#held.attempt ?? this.#held).signal;
   }
 
   /** Whether it was acknowledged, given back or lost. */

@@ -186,8 +186,8 @@ export class Worker<Out> extends HandlerPool<Task<unknown>> {
     this.#hooks?.close();
   }
 
-  protected override givenBack(): Promise<void> {
-    return this.#parts.keeper.settled();
+  protected givenBack(): Promise<void> {
+    return this.#feed.givenBack();
   }
 
   get #freeHandlers(): number {
@@ -262,7 +262,7 @@ export class Worker<Out> extends HandlerPool<Task<unknown>> {
     const { caller, keeper, results } = this.#parts;
     const beganMs = caller.clock.monotonicMs();
     const round = held.isSuspect ? undefined : this.isolation.beginWork();
-    const attempt = this.attempt([held]);
+    const attempt = (held.attempt = this.attempt([held]));
     const made = taskOf(held, keeper, this.#parts);
     const task = made instanceof Promise ? await made : made;
     held.onFull = (error) => this.inContext(() => this.#reportFailure(error, task));

@@ -151,6 +151,10 @@ export class RespChannel implements Channel {
     return this.#level;
   }
 
+  get isOnDatabase(): boolean {
+    return this.#heartbeat?.schema !== undefined;
+  }
+
   get isNodeReady(): boolean {
     return this.#failover.link?.heartbeat?.ready === true;
   }
@@ -249,8 +253,7 @@ export class RespChannel implements Channel {
   tasks(demand: TaskDemand, sink: SubscriptionSink<DeliveredTask>): RespSubscription {
     const { queue, leaseMs, credit, ahead, name, isolates } = demand;
     const lease = leaseMs === undefined ? [] : ["LEASE", secondsText(leaseMs)];
-    const tooLate = (tasks: readonly DeliveredTask[]): void =>
-      void giveBackTasks(this, queue, tasks);
+    const tooLate = (tasks: readonly DeliveredTask[]) => giveBackTasks(this, queue, tasks);
     const words = ["QUEUE.SUBSCRIBE", queue, ...lease];
     const newerWords = ["COMPACT", ...(name ? ["NAME", name] : [])];
     return this.#subscribe({
@@ -269,7 +272,7 @@ export class RespChannel implements Channel {
 
   sessions(demand: SessionDemand, sink: SubscriptionSink<DeliveredSession>): RespSubscription {
     const words = ["SESSION.SUBSCRIBE", demand.kinds.join(",")];
-    const tooLate = (late: readonly DeliveredSession[]): void => giveBackSessions(this, late);
+    const tooLate = (late: readonly DeliveredSession[]) => giveBackSessions(this, late);
     const { credit, isolates } = demand;
     return this.#subscribe({ words, isolates, credit, sink, tooLate }, anySession);
   }

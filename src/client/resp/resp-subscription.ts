@@ -34,7 +34,7 @@ export interface RespSubscriptionParts {
   readonly ahead?: number | undefined;
   readonly sink: SubscriptionSink<object>;
   /** Gives back items that arrived after `close`. */
-  tooLate?(items: readonly object[]): void;
+  tooLate?(items: readonly object[]): Promise<void>;
 }
 
 /** Keeps subscriptions by the id that their pushes name. */
@@ -55,7 +55,9 @@ export class RespSubscription implements Subscription, Unsent {
   /** A changed prefetch share that has not been sent yet. */
   #ahead: number | undefined;
   #state: "open" | "closing" | "over" = "open";
-  #drained: (() => void) | undefined;
+  #takesLateItems = false;
+  readonly #returns: Promise<void>[] = [];
+  #onOver: (() => void) | undefined;
 
   constructor(parts: RespSubscriptionParts, registry: SubscriptionRegistry) {
     this.#parts = parts;
@@ -109,11 +111,15 @@ export class RespSubscription implements Subscription, Unsent {
     else this.#flush();
   }
 
-  /** Closes, but passes late items to the sink. Calls `drained` when no more can come. */
-  closeDrained(drained: () => void): void {
-    this.#drained = drained;
-    if (this.#state === "over") drained();
-    else this.close();
+  /** Like {@link close}, but passes late items to the sink. */
+  closeGently(): void {
+    this.#takesLateItems = true;
+    this.close();
+  }
+
+  async drained(): Promise<void> {
+    if (this.#state !== "over") await new Promise<void>((resolve) => (this.#onOver = resolve));
+    await Promise.all(this.#returns);
   }
 
   /** Handles a push from the node. Throws TrubaError BADANSWER. */
@@ -127,13 +133,13 @@ export class RespSubscription implements Subscription, Unsent {
   /** Ends the subscription with an error from the node or the connection. */
   refuse(error: Error): void {
     if (this.#state === "over") return;
-    if (this.#state === "open" || this.#drained !== undefined) this.#parts.sink.ended(error);
+    if (this.#state === "open" || this.#takesLateItems) this.#parts.sink.ended(error);
     this.#end();
   }
 
   #deliver(items: readonly object[]): void {
-    if (this.#state === "open" || this.#drained !== undefined) this.#parts.sink.items(items);
-    else this.#parts.tooLate?.(items);
+    if (this.#state === "open" || this.#takesLateItems) this.#parts.sink.items(items);
+    else if (this.#parts.tooLate !== undefined) this.#returns.push(this.#parts.tooLate(items));
   }
 
   #opened(link: RespLink, value: RespReply): void {
@@ -174,7 +180,7 @@ export class RespSubscription implements Subscription, Unsent {
     if (this.#state === "over") return;
     this.#state = "over";
     this.#registry.over(this.#id);
-    this.#drained?.();
+    this.#onOver?.();
   }
 }
 
@@ -255,7 +261,8 @@ export function firstItems(
       stopWaiting();
       // Hand out the received items even if the node hangs: they are leased already.
       if (timeoutMs !== undefined) timer = clock.after(timeoutMs, () => resolve(received));
-      subscription.closeDrained(() => {
+      subscription.closeGently();
+      void subscription.drained().then(() => {
         timer.cancel();
         resolve(received);
       });

@@ -1,7 +1,7 @@
 /** Runs a handler for each due session of a kind, step by step, until it is deleted or stored. */
 import { TrubaError } from "../../base/errors.ts";
 import type { DeliveredSession } from "../../protocol/verbs/requests.ts";
-import type { HandlerContext } from "../attempt.ts";
+import type { Attempt, HandlerContext } from "../attempt.ts";
 import { pause } from "../../base/time/pause.ts";
 import type { BackoffOptions } from "../backoff.ts";
 import { isNodeFull } from "../caller.ts";
@@ -124,12 +124,13 @@ export class Handling<In, Out = In> extends SessionPool<Session<never, unknown>>
       if (!this.isTaking) throw error;
       if (tries === 1) this.report(error, session, { session: id });
     };
+    const context = (held.attempt = this.attempt([held]));
     const run = async (): Promise<void> => {
       try {
         session = await this.#sessionOf(held, delivered);
         let isFirst = true;
         for (; !session.settled && this.#mayStep(delivered, isFirst); isFirst = false)
-          await this.#step(session, held);
+          await this.#step(session, held, context);
         // This handler is stopping or paused, so let another handler continue with the next step.
         if (!session.settled) await keeper.release(held);
       } catch (error) {
@@ -149,6 +150,7 @@ export class Handling<In, Out = In> extends SessionPool<Session<never, unknown>>
     await processing(keeper.caller, work, run).catch((error: unknown) =>
       this.report(error, session, { session: id }),
     );
+    context.end();
   }
 
   /** Below feature level 2, giving a session back would count as a repeat. */
@@ -168,26 +170,21 @@ export class Handling<In, Out = In> extends SessionPool<Session<never, unknown>>
   }
 
   /** Calls the handler once and applies the operation that it returns. */
-  async #step(session: Session<In, Out>, held: HeldSession): Promise<void> {
-    const attempt = this.attempt([held]);
+  async #step(session: Session<In, Out>, held: HeldSession, attempt: Attempt): Promise<void> {
     this.#running.add(held);
-    try {
-      const next = await attempt
-        .run(() => this.#handler(session, attempt))
-        .finally(() => this.#running.delete(held));
-      if (held.lostBy !== undefined) throw held.lostBy;
-      if (session.settled) return;
-      if (typeof next !== "object" || next === null) {
-        const text = `the handler of session ${session.id} returned without deleting or storing it`;
-        throw new TrubaError("BADVALUE", text);
-      }
-      await this.#apply(session, held, answerOf(next)).catch((error: unknown) => {
-        if (this.isClosed) this.reportUnconfirmed(error, session);
-        throw error;
-      });
-    } finally {
-      attempt.end();
+    const next = await attempt
+      .run(() => this.#handler(session, attempt))
+      .finally(() => this.#running.delete(held));
+    if (held.lostBy !== undefined) throw held.lostBy;
+    if (session.settled) return;
+    if (typeof next !== "object" || next === null) {
+      const text = `the handler of session ${session.id} returned without deleting or storing it`;
+      throw new TrubaError("BADVALUE", text);
     }
+    await this.#apply(session, held, answerOf(next)).catch((error: unknown) => {
+      if (this.isClosed) this.reportUnconfirmed(error, session);
+      throw error;
+    });
   }
 
   async #apply(session: Session<In, Out>, held: HeldSession, answer: Answer<In>): Promise<void> {

@@ -3,6 +3,7 @@ import { assert } from "../../base/assert.ts";
 import { TrubaError } from "../../base/errors.ts";
 import type { Loss } from "../../protocol/channel.ts";
 import type { ResponseOf, SessionHandle, WaitingSignal } from "../../protocol/verbs/requests.ts";
+import type { Abortable } from "../attempt.ts";
 import type { Traced } from "../traced-caller.ts";
 import { isFinalStop } from "../unknown-outcome.ts";
 
@@ -15,6 +16,9 @@ type SessionFate =
   | "deleted"
   | "stored"
   | "lost";
+
+/** The number of heartbeats per silence timeout. */
+export const heartbeatsPerSilence = 3;
 
 export interface HoldOptions {
   readonly detached: boolean;
@@ -36,6 +40,10 @@ export class HeldSession implements SessionHandle {
    * refusal, and may throw to give up.
    */
   onFull: ((error: unknown, tries: number) => void) | undefined;
+  /** Set once a handler runs it. The application then gets the signal of that attempt. */
+  attempt: Abortable | undefined;
+  /** When the oldest heartbeat without a response was sent, by the monotonic clock. */
+  unansweredSinceMs: number | undefined;
   /** The writes of its handler that have no response yet. */
   writesCount = 0;
   /** How many of its {@link signals} the program has read. */
@@ -65,6 +73,11 @@ export class HeldSession implements SessionHandle {
   /** The log time of the session's last write or heartbeat. */
   get lastHeartbeatMs(): number {
     return this.#lastHeartbeatMs;
+  }
+
+  /** How long a write is retried beyond the client's `timeout`: a handler's silence timeout. */
+  get extraRetryMs(): number {
+    return (this.touchEveryMs ?? 0) * heartbeatsPerSilence;
   }
 
   /** The error that caused the loss of the session. */
@@ -117,6 +130,13 @@ export class HeldSession implements SessionHandle {
 
   noteHeartbeat(nowMs: number): void {
     this.#lastHeartbeatMs = nowMs;
+    this.unansweredSinceMs = undefined;
+  }
+
+  /** The next heartbeat is due after a full interval, even if this one fails. */
+  beginHeartbeat(nowMs: number, monotonicMs: number): void {
+    this.#lastHeartbeatMs = nowMs;
+    this.unansweredSinceMs ??= monotonicMs;
   }
 
   holdSince(loss: Loss | undefined): void {

@@ -24,12 +24,10 @@ import {
 import type { Loss, SendReclaim } from "../../protocol/channel.ts";
 import { FatalError } from "../fatal-error.ts";
 import { Reclaims } from "../reclaims.ts";
-import { HeldSession, type HoldOptions } from "./held-session.ts";
+import { heartbeatsPerSilence, HeldSession, type HoldOptions } from "./held-session.ts";
 import { type Answer, Unstored } from "./next-operation.ts";
 import type { Traced } from "../traced-caller.ts";
 
-/** The number of heartbeats per silence timeout. */
-export const heartbeatsPerSilence = 3;
 const heartbeatCheckMs = 250;
 
 /** A record that is written together with the end of a delivery. */
@@ -140,9 +138,10 @@ export class SessionKeeper {
     ];
     return this.#whileFull(held, undefined, (traced) => {
       this.end(held, "stored");
+      const options = { ...traced, extraMs: held.extraRetryMs };
       return this.#send(
         held,
-        async () => (await this.caller.atomic(requests, traced))[1] as StoredResponse,
+        async () => (await this.caller.atomic(requests, options))[1] as StoredResponse,
       );
     });
   }
@@ -298,6 +297,7 @@ export class SessionKeeper {
     if (this.#reclaims.interrupt([held]).length === 0) return;
     this.#reclaims.start({
       items: [held],
+      isWanted: () => held.fate === "held",
       maxMs: Math.max(0, hungAtMs - channel.serverNowMs()),
       send: (options) => send("session.reclaim", { session, epoch }, options),
       answered: (response) => {
@@ -352,11 +352,9 @@ export class SessionKeeper {
   ): Promise<ResponseOf<V>> {
     const { session, epoch } = held;
     const request = { session, epoch, ...fields } as RequestOf<V>;
-    return this.#send(
-      held,
-      () => this.caller.call(verb, request, options),
-      verb === "session.touch",
-    );
+    const isHeartbeat = verb === "session.touch";
+    const limited = isHeartbeat ? options : { ...options, extraMs: held.extraRetryMs };
+    return this.#send(held, () => this.caller.call(verb, request, limited), isHeartbeat);
   }
 
   async #send<Response extends object>(
@@ -397,28 +395,28 @@ export class SessionKeeper {
   }
 
   #sendHeartbeats(): void {
-    const { channel, stalls } = this.caller;
+    const { channel, clock, stalls } = this.caller;
     const hasStalled = stalls.noteCheck(this.#checkDueMs, this.#shortestSilenceMs);
     const nowMs = channel.serverNowMs();
+    const ownMs = clock.monotonicMs();
     for (const held of this.#touched) {
-      const { touchEveryMs = Infinity } = held;
-      const silentMs = nowMs - held.lastHeartbeatMs;
-      if (silentMs < touchEveryMs) continue;
+      const { touchEveryMs = Infinity, unansweredSinceMs = Infinity } = held;
+      const idleMs = nowMs - held.lastHeartbeatMs;
+      // A node that is cut off from its database cannot report the end of the silence timeout.
+      const unheardMs = channel.isOnDatabase
+        ? Math.floor(touchEveryMs + ownMs - unansweredSinceMs)
+        : 0;
       // If log time is only an estimate, or the node has stalled too, let the node decide.
-      if (
-        silentMs >= touchEveryMs * heartbeatsPerSilence &&
-        channel.askTime === undefined &&
-        !hasStalled
-      ) {
+      const silentMs = Math.max(channel.askTime === undefined ? idleMs : 0, unheardMs);
+      if (silentMs >= touchEveryMs * heartbeatsPerSilence && !hasStalled) {
         const text = `session ${held.session} was silent for ${silentMs} ms of log time`;
         this.lose(held, new TrubaError("FENCED", text));
-        continue;
+      } else if (idleMs >= touchEveryMs) {
+        held.beginHeartbeat(nowMs, ownMs);
+        this.touch(held).catch(() => {
+          // Fencing aborts the signal. After other errors, the silence timeout is the fallback.
+        });
       }
-      // The next heartbeat is due after a full interval, even if this one fails.
-      held.noteHeartbeat(nowMs);
-      this.touch(held).catch(() => {
-        // Fencing aborts the signal. After other errors, the silence timeout is the fallback.
-      });
     }
   }
 }

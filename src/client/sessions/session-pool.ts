@@ -5,8 +5,8 @@ import { limits } from "../../base/limits.ts";
 import type { DeliveredSession } from "../../protocol/verbs/requests.ts";
 import type { Running } from "../feed-reader.ts";
 import { HandlerPool, type PoolOptions } from "../handler-pool.ts";
-import type { HeldSession } from "./held-session.ts";
-import { type SessionKeeper, heartbeatsPerSilence } from "./session-keeper.ts";
+import { heartbeatsPerSilence, type HeldSession } from "./held-session.ts";
+import type { SessionKeeper } from "./session-keeper.ts";
 import { LastingSubscription } from "../lasting-subscription.ts";
 
 export interface SessionPoolParts {
@@ -23,6 +23,7 @@ export abstract class SessionPool<Subject> extends HandlerPool<Subject> {
   /** Each with the subscription that has delivered it. */
   readonly #held = new Map<HeldSession, Subscription>();
   #touchEveryMs: number | undefined;
+  #drained = Promise.resolve();
 
   constructor(parts: SessionPoolParts, of: string, options: PoolOptions<Subject>) {
     super(parts.keeper.caller, parts.running, of, options);
@@ -66,8 +67,12 @@ export abstract class SessionPool<Subject> extends HandlerPool<Subject> {
 
   /** The channel gives back the sessions that are on their way. */
   protected stopDeliveries(): void {
-    this.#subscription?.close();
+    this.#drained = this.#subscription?.close(this.#drained) ?? this.#drained;
     this.#subscription = undefined;
+  }
+
+  protected givenBack(): Promise<void> {
+    return this.#drained;
   }
 
   /** The name by which the next subscription takes sessions. */

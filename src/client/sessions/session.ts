@@ -123,9 +123,11 @@ export class Session<In, Out = In> implements AsyncDisposable {
 
   /**
    * Aborted when the session is lost: the node stored it, removed it or gave it to another owner.
+   * In a handler, it also aborts at the `timeout`, and when the worker is closed.
    */
   get signal(): AbortSignal {
-    return this.#parts.held.signal;
+    const { held } = this.#parts;
+    return (held.attempt ?? held).signal;
   }
 
   /** Whether it was deleted, stored or lost. */

@@ -41,7 +41,7 @@ export interface WaitingParts {
   /** Asks the consumer to return what it has prefetched. */
   recall?(): void;
   /** Releases an outcome's items after the waiter has left. */
-  giveBack(source: WorkSource, outcome: Outcome): void;
+  giveBack(source: WorkSource, outcome: Outcome, onSettled?: () => void): void;
 }
 
 /**
@@ -225,6 +225,7 @@ export class CreditWaiter implements Waiter {
    */
   #wasShort = false;
   #isDone = false;
+  readonly #onDrained: (() => void)[] = [];
 
   /**
    * Throws TrubaError NOTLEADER or STOPPED. `ended` is called once, unless the waiter is closed.
@@ -270,6 +271,11 @@ export class CreditWaiter implements Waiter {
     leaveWaitQueues(this.#parts, this);
   }
 
+  drained(): Promise<void> | undefined {
+    if (this.#pending === 0) return undefined;
+    return new Promise((resolve) => void this.#onDrained.push(resolve));
+  }
+
   wanted(): number {
     const wanted = this.#isDone ? 0 : this.#credit - this.#pending;
     const startable = this.startable();
@@ -301,11 +307,14 @@ export class CreditWaiter implements Waiter {
   }
 
   settled(count: number, outcome: Outcome): boolean {
-    this.#pending -= count;
     if (this.#isDone) {
-      this.#parts.giveBack(this.#parts.source, outcome);
+      this.#parts.giveBack(this.#parts.source, outcome, () => {
+        this.#pending -= count;
+        if (this.#pending === 0) for (const resolve of this.#onDrained) resolve();
+      });
       return false;
     }
+    this.#pending -= count;
     if (outcome.kind === "error" && !isPartialFailure(this.#parts, outcome)) {
       this.#end(outcome);
       return false;

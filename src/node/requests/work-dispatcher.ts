@@ -41,6 +41,8 @@ export interface TakeSubscription {
    */
   credit(count: number, ahead?: number): void;
   close(): void;
+  /** After `close`, if a pop or take is in flight: resolves once its items are back. */
+  drained?(): Promise<void> | undefined;
 }
 
 interface TakesParts {
@@ -295,6 +297,7 @@ export class WorkDispatcher {
         waiter.credit(count, nowAhead);
       },
       close: () => waiter.close(),
+      drained: () => waiter.drained(),
     };
   }
 
@@ -317,20 +320,23 @@ export class WorkDispatcher {
    * Releases work that reached no consumer, as if it had never been delivered. `source` is a take's
    * request or source, and `taken` its outcome or response. If this fails, the lease expires.
    */
-  readonly giveBack = (source: object, taken: object): void => {
+  readonly giveBack = (source: object, taken: object, onSettled = (): void => {}): void => {
     const { queue }: { queue?: string } = source;
     const { tasks = [], sessions = [] }: TakenWork = taken;
-    for (const session of sessions)
-      this.#parts.submit(giveBackOperation(session), ignoreOutcome, 0);
-    if (tasks.length === 0) return;
-    const { level } = this.#routeOf(slotOfAscii(must(queue)));
-    const request = giveBackRequest(must(queue), tasks, level);
-    const nack = operationOf({ verb: "queue.nack", request }, { owner: detached, tag: "" });
-    const settle = (_: number, outcome: Outcome): void => {
-      if (outcome.kind === "error" && outcome.code === "SHUTTINGDOWN")
-        this.#refusedReturns.push(nack);
+    const operations = sessions.map((session) => giveBackOperation(session));
+    if (tasks.length > 0) {
+      const { level } = this.#routeOf(slotOfAscii(must(queue)));
+      const request = giveBackRequest(must(queue), tasks, level);
+      operations.push(operationOf({ verb: "queue.nack", request }, { owner: detached, tag: "" }));
+    }
+    let leftCount = operations.length;
+    if (leftCount === 0) onSettled();
+    const settle = (index: number, outcome: Outcome): void => {
+      if (tasks.length > 0 && outcome.kind === "error" && outcome.code === "SHUTTINGDOWN")
+        this.#refusedReturns.push(must(operations[index]));
+      if (--leftCount === 0) onSettled();
     };
-    this.#parts.submit(nack, { settle }, 0);
+    for (const [index, each] of operations.entries()) this.#parts.submit(each, { settle }, index);
   };
 }
 

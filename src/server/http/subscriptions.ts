@@ -72,6 +72,11 @@ export class EventSubscriptions {
     this.#must(id).stop(isWorking);
   }
 
+  /** Items travel on another connection than the response, so an event must follow the last one. */
+  confirmStop(id: string): void {
+    void this.#must(id).confirmStop();
+  }
+
   /** The holder of the stream's items. Throws TrubaError NOSUBSCRIPTION. */
   ownerOf(id: string): Owner {
     return this.#must(id).owner;
@@ -154,6 +159,11 @@ class EventSubscription {
     this.#isOrderly ||= !isWorking;
     this.#stopped = true;
     this.#subscription.close();
+  }
+
+  async confirmStop(): Promise<void> {
+    await this.#subscription.drained?.();
+    this.#output.send("stopped", {});
   }
 
   end(error: TrubaError): void {

@@ -141,13 +141,12 @@ export class Subscriptions {
     return subscription !== undefined;
   }
 
-  /** Closes a subscription. Returns false if it does not exist. */
-  maybeClose(id: number): boolean {
+  /** Closes a subscription. Returns it, if it exists. */
+  close(id: number): TakeSubscription | undefined {
     const subscription = this.#open.get(id);
-    if (subscription === undefined) return false;
     this.#forget(id);
-    subscription.close();
-    return true;
+    subscription?.close();
+    return subscription;
   }
 
   closeAll(): void {

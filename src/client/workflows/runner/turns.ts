@@ -263,9 +263,10 @@ export class Turns {
     try {
       const [answer, ...responses] = await this.persistently(async (fullWait) => {
         this.#held.mustBeHeld();
+        const options = { fullWait, extraMs: this.#held.extraRetryMs };
         if (requests.length > 1)
-          return this.#caller.trackResult(this.#caller.atomic(requests, { fullWait }));
-        const turn = this.#caller.call("workflow.turn", request, { fullWait });
+          return this.#caller.trackResult(this.#caller.atomic(requests, options));
+        const turn = this.#caller.call("workflow.turn", request, options);
         this.#inFlight = turn;
         // The node releases the runs of a closed client by itself.
         if (this.hasUnwritten || (end.next ?? "release") !== "release") this.resultWaits();

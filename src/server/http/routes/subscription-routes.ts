@@ -45,6 +45,8 @@ const working = flag(
   "the held items are still being worked on, so they count as lost if the stream closes before a plain DELETE",
 ).optional();
 
+const confirm = flag("send the event stopped once no more items will arrive").optional();
+
 const stream = (what: string): string =>
   [
     `The first event is \`subscription\` {id}. Each \`${what}\` event contains an array. The last event, \`ended\`, contains problem details.`,
@@ -206,7 +208,7 @@ function controlRoutes(requests: Requests, subscriptions: EventSubscriptions): r
       ...facts,
       summary: "Stop deliveries; delivered items stay held until the stream closes",
       parameters,
-      query: { reserve, working },
+      query: { reserve, working, confirm },
       answers: { 204: { description: "done" } },
       errors: ["NOSUBSCRIPTION"],
       handle: (call) => {
@@ -214,6 +216,7 @@ function controlRoutes(requests: Requests, subscriptions: EventSubscriptions): r
         if (call.query["reserve"] === true)
           requests.owners.expectReconnect(subscriptions.ownerOf(id));
         subscriptions.stop(id, call.query["working"] === true);
+        if (call.query["confirm"] === true) subscriptions.confirmStop(id);
         return { status: 204, body: { kind: "none" } };
       },
     },

@@ -154,12 +154,15 @@ const close: ControlCommand = {
   arity: 2,
   usage: usageLine([idField]),
   arguments: argumentFacts([idField]),
-  help: "Close a subscription, without waiting for earlier replies. The connection keeps the items already delivered.",
+  help: "Close a subscription, without waiting for earlier replies. After the reply, the connection holds only the items that were pushed to it.",
   answer: "1, or 0 if the subscription does not exist",
   keys: [0, 0, 0],
   control(call, client) {
-    const closed = client.subscriptions.maybeClose(numberIn(closeParser.parse(call), "id") ?? 0);
-    client.answer((reply) => reply.integer(closed ? 1 : 0));
+    const closed = client.subscriptions.close(numberIn(closeParser.parse(call), "id") ?? 0);
+    const write = (reply: RespWriter): void => reply.integer(closed ? 1 : 0);
+    const drained = closed?.drained?.();
+    if (drained === undefined) client.answer(write);
+    else client.answerLater(drained.then(() => write));
   },
 };
 
