@@ -1,10 +1,10 @@
 /** The worker process. Start as many as you like. */
-import { mails, onShutdown } from "./jobs.js";
+import { db, mails, onShutdown } from "./jobs.js";
 
-const worker = mails.work({ concurrency: 4 }, ({ value }) => {
+mails.work({ concurrency: 4 }, ({ value }) => {
   if (!value.to.includes("@")) throw new Error(`${value.to} is not an address`);
   console.log(`Welcome, ${value.to}`);
   return `sent to ${value.to}`;
 });
 
-onShutdown(() => worker.stop());
+onShutdown(() => db.stop({ timeout: "20s" }));

@@ -23,6 +23,6 @@ export class MailsService implements OnModuleInit, OnModuleDestroy {
   }
 
   async onModuleDestroy() {
-    await this.worker?.stop();
+    await this.worker?.stop({ timeout: "20s" });
   }
 }
