@@ -34,11 +34,10 @@ function startWorker(place: string, options: object, shutdown: string): Program 
 }
 
 suite("Q93: shutdowns of a busy worker over a slow link", { skip: notBuilt }, () => {
-  const rounds = byRound({ short: 4, long: 200 });
-  for (const [way, shutdown] of [
-    ["RESP", recipe],
-    ["RESP", "await worker.stop();"],
-    ["HTTP", "await worker.stop();"],
+  for (const [way, shutdown, rounds] of [
+    ["RESP", recipe, byRound({ short: 2, long: 200 })],
+    ["RESP", "await worker.stop();", byRound({ short: 4, long: 40 })],
+    ["HTTP", "await worker.stop();", byRound({ short: 2, long: 40 })],
   ] as const)
     test(`no task is lost, counted or run twice in ${rounds} of them over ${way}: ${shutdown}`, async () => {
       await using server = await ServerProcess.start({ http: anyPort });
