@@ -30,7 +30,8 @@ suite("counting attempts with real processes", { skip: notBuilt }, () => {
     test(`a crash of a ${taker} counts against the running task, not against prefetched ones`, async () => {
       using folder = new TemporaryDirectory();
       const args = ["--input-type=module", "-e", program, builtLibrary, folder.path, taker];
-      for (let crashes = 0; crashes < 3; crashes++)
+      // The task's two deliveries and the session's one. A worker's first repeat is forgiven.
+      for (let crashes = 0; crashes < (taker === "worker" ? 4 : 3); crashes++)
         assert.equal((await runTool(process.execPath, args)).stdout, "");
       const { stdout, stderr } = await runTool(process.execPath, args);
       const reasons =
