@@ -55,6 +55,22 @@ interface FailedWork {
   readonly delayMs: number;
 }
 
+/**
+ * The factor by which the delay grows with each 429. A rate limit rejects good work by chance, so a
+ * delay that doubled would keep unlucky work waiting long after the backlog has gone.
+ */
+const rateLimitGrowth = 1.25;
+
+function isRateLimit(trouble: HandlerFault): boolean {
+  return trouble === "throttled" || trouble === "deferred";
+}
+
+function grownDelayMs({ trouble, delayMs }: FailedWork, isSuspect: boolean): number {
+  const grownMs = Math.ceil(delayMs * (isRateLimit(trouble) ? rateLimitGrowth : 2));
+  // Work that only shares an outage must soon be tried again.
+  return Math.min(grownMs, isSuspect ? limits.backoffDefaultMaxMs : limits.probeMaxMs);
+}
+
 export class Breaker {
   readonly #clock: Clock;
   readonly #onChange: () => void;
@@ -133,13 +149,13 @@ export class Breaker {
     const isOwnFault =
       isSuspect && !this.isOpen && (trouble === "unavailable" || trouble === "unanswered");
     if (!isOwnFault) this.#noteFault(sent, report);
-    // Work that only shares an outage must soon be tried again.
-    const maxMs = isSuspect ? limits.backoffDefaultMaxMs : limits.probeMaxMs;
-    const doubledMs = Math.min(2 * (before?.delayMs ?? limits.probeMinMs / 2), maxMs);
-    const delayMs = Math.max(doubledMs, report.retryAfterMs, this.#stepAside(sent, report));
+    const counts = isOwnFault || trouble === "unanswered";
+    // After an attempt that counts, the backoff of the work takes over.
+    const grownMs = before && !counts ? grownDelayMs(before, isSuspect) : limits.probeMinMs;
+    const delayMs = Math.max(grownMs, report.retryAfterMs, this.#stepAside(sent, report));
     const firstMs = before?.firstMs ?? sent.startMs;
     this.#remember(sent.key, { trouble, firstMs, wasProbe: sent.isProbe, delayMs });
-    return { counts: isOwnFault || trouble === "unanswered", delayMs };
+    return { counts, delayMs };
   }
 
   stop(): void {
@@ -166,16 +182,17 @@ export class Breaker {
 
   /**
    * A task returns to its place, ahead of all later ones. So rejected probes return one by one, and
-   * so far apart that most probes go to work that has not been tried.
+   * so far apart that other probes go to work that has not been tried.
    */
   #stepAside({ isProbe }: SentRequest, { trouble, retryAfterMs }: HandlerFaultReport): number {
     if (!isProbe) return 0;
     const nowMs = this.#clock.monotonicMs();
-    const gapMs = limits.probesPerReturnCount * Math.max(this.#pauseMs, retryAfterMs);
+    // Retry-After usually concerns all work, whose line must not outlast the limit by much.
+    const pausesCount = trouble === "deferred" ? rateLimitGrowth : limits.probesPerReturnCount;
+    const gapMs = pausesCount * Math.max(this.#pauseMs, retryAfterMs);
     const delayMs = Math.max(0, this.#lastReturnMs - nowMs) + gapMs;
     // Other faults are usually an outage, after which a large backlog must not take long to return.
-    const isLimited = trouble === "throttled" || trouble === "deferred";
-    const maxMs = isLimited ? limits.handlerWaitMaxMs : limits.backoffDefaultMaxMs;
+    const maxMs = isRateLimit(trouble) ? limits.handlerWaitMaxMs : limits.backoffDefaultMaxMs;
     this.#lastReturnMs = nowMs + Math.min(delayMs, maxMs);
     return Math.ceil(this.#lastReturnMs - nowMs);
   }

@@ -41,9 +41,9 @@ async function scene(source: "queue" | "kind", answer: (text: string) => Answer)
     clock,
     seen,
     status: () => deliveries.status()[0],
-    async add(count: number, text: string): Promise<void> {
+    async add(count: number, text: string, options = {}): Promise<void> {
       const texts = Array<string>(count).fill(text);
-      if (source === "queue") await tasks.pushMany(texts);
+      if (source === "queue") await tasks.pushMany(texts, options);
       else await Promise.all(texts.map((each) => sessions.start(each)));
     },
     deadCount: async () =>
@@ -97,11 +97,41 @@ for (const source of ["queue", "kind"] as const)
         assert.equal(it.seen.done, 3_000);
       });
 
+    for (const status of source === "queue" ? [503, 504] : [])
+      test(`attempts that count after ${status} follow the backoff of their task`, async () => {
+        await using it = await scene(source, (text) => (text === "bad" ? status : 200));
+        await it.add(1, "bad", { maxDeliveries: 12, backoff: { first: "1s", max: "1s" } });
+        for (let i = 0; i < 40; i++) {
+          await it.add(1, "good");
+          await it.clock.advance(500);
+        }
+        assert.equal(await it.deadCount(), 1);
+      });
+
     test("a large backlog causes at most 20 requests a second too", async () => {
       await using it = await scene(source, () => 429);
       await it.add(1_000, "any");
       await it.clock.advance("30s");
       assert.ok(it.seen.requests <= 2 * 16 + 20 * 30, `${it.seen.requests} requests`);
+    });
+
+    test("under a rate limit, unlucky work does not wait long after the backlog has gone", async () => {
+      let second = { number: 0, count: 0 };
+      let earlyCount = 0;
+      await using it = await scene(source, (text) => {
+        const number = Math.floor(it.clock.monotonicMs() / 1_000);
+        if (number !== second.number) second = { number, count: 0 };
+        if (++second.count > 8) return 429;
+        if (text === "early") earlyCount++;
+        return 200;
+      });
+      // With 5 more each second, the handler needs 40 s to catch up.
+      await it.add(120, "early");
+      for (let ms = 0; ms < 50_000; ms += 200) {
+        await it.add(1, "later");
+        await it.clock.advance(200);
+      }
+      assert.equal(earlyCount, 120);
     });
 
     test("the work that one outage has delayed does not die in the next", async () => {
@@ -114,6 +144,26 @@ for (const source of ["queue", "kind"] as const)
       }
       await it.clock.advance("2m");
       assert.deepEqual([await it.deadCount(), it.seen.done], [0, 300]);
+    });
+
+    test("after ten minutes of Retry-After, all work is done within three more", async () => {
+      let answer: Answer = { status: 429, retryAfter: "10" };
+      await using it = await scene(source, () => answer);
+      await it.add(100, "any");
+      await it.clock.advance("10m");
+      answer = 200;
+      await it.clock.advance("3m");
+      assert.equal(it.seen.done, 100);
+    });
+
+    test("good work behind much that always gets Retry-After is posted in the end", async () => {
+      const deferred = { status: 429, retryAfter: "5" };
+      await using it = await scene(source, (text) => (text === "bad" ? deferred : 200));
+      await it.add(30, "bad");
+      await it.clock.advance("1s");
+      await it.add(10, "good");
+      await it.clock.advance("15m");
+      assert.equal(it.seen.done, 10);
     });
 
     test("work that always gets Retry-After does not take every probe", async () => {
