@@ -130,6 +130,7 @@ export abstract class HandlerPool<Subject> implements AsyncDisposable, Running {
    */
   pause(): void {
     this.suspend(byUser, true);
+    this.isolation.recheck();
   }
 
   /**

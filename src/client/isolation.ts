@@ -92,6 +92,11 @@ export class Isolation {
     this.#postponed.get(member)?.cancel();
     this.#postponed.delete(member);
     for (const turn of this.#running) if (turn.member === member) turn.stop.abort();
+    this.recheck();
+  }
+
+  /** Gives back the waiting suspects that may no longer start. */
+  recheck(): void {
     this.#dismiss();
     this.#wake();
   }
