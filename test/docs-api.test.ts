@@ -38,6 +38,7 @@ suite("docs/reference/api.md", () => {
     assert.ok(generated("Queue").includes("| `popMany(count, PopOptions?)` | `Promise<Task[]>` |"));
     assert.match(generated("QueueOptions"), /^\| `lease: Duration` \| .* \| 30 s \|$/m);
     assert.deepEqual(generated("Handling").match(/(?<=[|,] `)[a-z]\w+(?=\(|`(, `\w+`)* \|$)/gm), [
+      "stop", // with options
       "stop",
       "finished",
       "close",
