@@ -412,6 +412,8 @@ export const limits = {
   // HTTP handlers (internal)
   /** One in this many probes may repeat a rejected one, while other work waits. */
   probesPerReturnCount: 4,
+  /** The same after `Retry-After`. Its pauses are long, so 4 would delay work long after the limit. */
+  probesPerDeferredReturnCount: 1.25,
   /** Maximum failed tasks or sessions that a handler's circuit breaker remembers. */
   breakerMemoryMaxCount: 10_000,
   /** A warning is logged if a handler is still running this long after its timeout. */

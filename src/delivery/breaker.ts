@@ -187,8 +187,8 @@ export class Breaker {
   #stepAside({ isProbe }: SentRequest, { trouble, retryAfterMs }: HandlerFaultReport): number {
     if (!isProbe) return 0;
     const nowMs = this.#clock.monotonicMs();
-    // Retry-After usually concerns all work, whose line must not outlast the limit by much.
-    const pausesCount = trouble === "deferred" ? rateLimitGrowth : limits.probesPerReturnCount;
+    const pausesCount =
+      trouble === "deferred" ? limits.probesPerDeferredReturnCount : limits.probesPerReturnCount;
     const gapMs = pausesCount * Math.max(this.#pauseMs, retryAfterMs);
     const delayMs = Math.max(0, this.#lastReturnMs - nowMs) + gapMs;
     // Other faults are usually an outage, after which a large backlog must not take long to return.
