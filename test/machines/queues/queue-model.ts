@@ -442,7 +442,7 @@ export class QueueModel {
     // Below level 4, a lowered limit also kills a task that returns uncounted.
     if (dies || (!this.isUpgraded && countEnd(task, queue.settings, "failed")))
       this.#kill(task, queue.settings, lastLease);
-    else if (isPurged) this.#drop(task);
+    else if (isPurged) this.#drop(task, "removed");
     else if (task.expiresAtMs > 0 && task.expiresAtMs <= this.timestamp) this.#drop(task);
     else if (task.origin === undefined && this.#holders(task.queue, task.key).queued)
       this.#drop(task);
