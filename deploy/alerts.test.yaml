@@ -282,6 +282,50 @@ tests:
               runbook: docs/operations/runbook.md#a-handler-is-down
   - interval: 1m
     input_series:
+      # Two replicas report a hung handler, which is mended after 20 minutes.
+      - series: truba_queue_late{job="truba",instance="a",queue="invoices"}
+        values: 0 1x19 0x10
+      - series: truba_queue_late{job="truba",instance="b",queue="invoices"}
+        values: 0 1x19 0x10
+      # A paused queue, or a backlog that drains, has a long wait and is not late.
+      - series: truba_queue_oldest_wait_seconds{job="truba",instance="a",queue="import"}
+        values: 0+60x30
+      - series: truba_queue_late{job="truba",instance="a",queue="import"}
+        values: 0x6 1 0x8 1 0x14
+      # A deploy leaves a queue without workers for four minutes.
+      - series: truba_queue_late{job="truba",instance="a",queue="deployed"}
+        values: 0x6 1x3 0x20
+    alert_rule_test:
+      - { alertname: TrubaQueueLate, eval_time: 6m }
+      - alertname: TrubaQueueLate
+        eval_time: 7m
+        exp_alerts: &late
+          - exp_labels: { job: truba, queue: invoices, severity: warning }
+            exp_annotations:
+              summary: Queue invoices is late, and does not catch up
+              runbook: docs/operations/runbook.md#a-queue-is-late
+      - { alertname: TrubaQueueLate, eval_time: 20m, exp_alerts: *late }
+      - { alertname: TrubaQueueLate, eval_time: 25m }
+  - interval: 1m
+    input_series:
+      # One success among the failures does not restart the alert's time.
+      - series: truba_queue_failing{job="truba",instance="a",queue="emails"}
+        values: 0x9 1x5 0 1x5 0x10
+      # An outage of three minutes.
+      - series: truba_queue_failing{job="truba",instance="a",queue="brief"}
+        values: 0x9 1x2 0x20
+    alert_rule_test:
+      - { alertname: TrubaQueueFailing, eval_time: 16m }
+      - alertname: TrubaQueueFailing
+        eval_time: 18m
+        exp_alerts:
+          - exp_labels: { job: truba, queue: emails, severity: warning }
+            exp_annotations:
+              summary: Most deliveries of queue emails fail
+              runbook: docs/operations/runbook.md#a-queue-is-failing
+      - { alertname: TrubaQueueFailing, eval_time: 26m }
+  - interval: 1m
+    input_series:
       - series: truba_sessions_overdue_seconds{job="truba",instance="a",kind="checkout"}
         values: 10x9 301x6
     alert_rule_test:

@@ -176,6 +176,20 @@ groups:
         annotations:
           summary: Nobody takes the due sessions of {{ $labels.kind }}
           runbook: docs/operations/runbook.md#a-handler-is-down
+      - alert: TrubaQueueLate
+        expr: max by (job, queue) (avg_over_time(truba_queue_late[5m])) > 0.5
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: Queue {{ $labels.queue }} is late, and does not catch up
+          runbook: docs/operations/runbook.md#a-queue-is-late
+      - alert: TrubaQueueFailing
+        expr: max by (job, queue) (avg_over_time(truba_queue_failing[5m])) > 0.5
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: Most deliveries of queue {{ $labels.queue }} fail
+          runbook: docs/operations/runbook.md#a-queue-is-failing
       - alert: TrubaDeadTasks
         expr: max by (job) (truba_tasks{state="dead"} or truba_dead_letters) > 0
         for: 15m

@@ -1,5 +1,6 @@
 /** Finds the problems that need an operator's attention, each with a link to the relevant view. */
 import { sizeText } from "../src/base/size.ts";
+import { type Trouble, troubleOf } from "../src/protocol/health-text.ts";
 import type { NodeStatus } from "../src/protocol/node-status.ts";
 import type { FoundQueues } from "../src/protocol/overview.ts";
 import { newerWorkerAdvice } from "../src/protocol/workflow-names.ts";
@@ -21,6 +22,8 @@ export interface Finding {
 export interface TroubledQueues {
   readonly dead: FoundQueues;
   readonly unattended: FoundQueues;
+  /** The late or failing queues. Those without a worker come last. */
+  readonly troubled: FoundQueues;
 }
 
 type Maybe = Finding | false;
@@ -32,7 +35,7 @@ const mild = (to: string, text: string): Finding => ({ tone: "mild", text, href:
 export function findingsOf(status: NodeStatus, queues: TroubledQueues | undefined): Finding[] {
   const all = [
     ...clusterFindings(status),
-    ...(queues ? ofQueues(queues) : []),
+    ...(queues ? [...ofHealth(queues), ...ofQueues(queues)] : []),
     ...ofWork(status),
     ...ofDeliveries(status),
   ].filter((finding) => finding !== false);
@@ -46,6 +49,34 @@ export function deadCount(queue: { dead: number; deadLetters?: number }): number
 
 const moreQueues = ({ total, queues }: FoundQueues): string =>
   counted(total - queues.length, "more queue");
+
+/** The tab of a queue that shows each cause. */
+const tabsByCause: Readonly<Record<Trouble["cause"], string | undefined>> = {
+  failing: "delayed",
+  failures: "delayed",
+  hung: "leased",
+  unattended: undefined,
+  limit: "settings",
+  backlog: "activity",
+};
+
+function ofHealth({ troubled, unattended }: TroubledQueues): Maybe[] {
+  const named = troubled.queues.flatMap(({ queue, health }) => {
+    const trouble = troubleOf(health);
+    if (trouble === undefined || trouble.cause === "unattended") return [];
+    const { cause, text } = trouble;
+    const isFailure = cause === "failing" || cause === "failures";
+    const isAllDead = isFailure && health?.retrying === 0 && health.recent.dead > 0;
+    const to = href(["queues", queue], { state: isAllDead ? "dead" : tabsByCause[cause] });
+    return (isFailure || cause === "hung" ? bad : mild)(to, `The queue ${queue} ${text}`);
+  });
+  const moreCount = troubled.total - unattended.total - named.length;
+  const all = href(["queues"], { only: "troubled", sort: "trouble" });
+  return [
+    ...named,
+    moreCount > 0 && mild(all, `${counted(moreCount, "more queue")} late or failing`),
+  ];
+}
 
 function ofQueues({ dead, unattended }: TroubledQueues): Maybe[] {
   return [
@@ -97,7 +128,7 @@ function ofDeliveries({ handlers, failingSchedules, failingSchedulesCount }: Nod
   return [
     ...handlers.map(({ source, name, up, reason = "it does not respond" }): Maybe => {
       const to = source === "queue" ? href(["queues", name]) : href(["sessions"], { kind: name });
-      return !up && bad(to, `The handler of ${name} is paused: ${reason}`);
+      return !up && bad(to, `The handler of ${name} is slowed or paused: ${reason}`);
     }),
     ...failingSchedules.map((each) =>
       bad(scheduleHref(each), `The schedule ${each.schedule} cannot fire: ${each.error}`),

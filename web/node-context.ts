@@ -34,6 +34,11 @@ export function useRole(needed: "write" | "admin"): boolean {
   return role === "admin" || role === needed;
 }
 
+/** For a feature that depends on the node's version. A mounted console may be newer than its node. */
+export function useNodeFeature(feature: Feature): boolean {
+  return supports(useStatus().nodes.find(({ self }) => self)?.maxLevel, feature);
+}
+
 export function useFeature(feature: Feature): boolean {
   return supports(useStatus().level, feature);
 }

@@ -6,6 +6,7 @@ import { Cluster } from "./views/cluster.tsx";
 import { Overview } from "./views/overview.tsx";
 import { Queues } from "./views/queues.tsx";
 import { Records } from "./views/records.tsx";
+import { Running } from "./views/running.tsx";
 import { Schedules } from "./views/schedules.tsx";
 import { Sessions } from "./views/sessions.tsx";
 import { Workflows } from "./views/workflows.tsx";
@@ -19,6 +20,7 @@ interface Section {
 export const sections: readonly Section[] = [
   { name: "", title: "Overview", View: Overview },
   { name: "queues", title: "Queues", View: Queues },
+  { name: "running", title: "Running", View: Running },
   { name: "workflows", title: "Workflows", View: Workflows },
   { name: "sessions", title: "Sessions", View: Sessions },
   { name: "schedules", title: "Schedules", View: Schedules },

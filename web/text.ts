@@ -1,4 +1,7 @@
 /** Formats numbers and times for display. */
+import { spanText } from "../src/base/time/span-text.ts";
+
+export { spanText };
 
 const whole = new Intl.NumberFormat("en-US");
 
@@ -13,21 +16,6 @@ export function counted(value: number, noun: string): string {
 
 export function capitalized(word: string): string {
   return word.charAt(0).toUpperCase() + word.slice(1);
-}
-
-/** Formats a duration, rounded to at most two units. */
-export function spanText(ms: number): string {
-  const size = Math.abs(ms);
-  if (size < 10 && !Number.isInteger(ms)) return `${ms.toFixed(1)} ms`;
-  if (size < 1_000) return `${Math.round(ms)} ms`;
-  if (size < 10_000) return `${Number((ms / 1_000).toFixed(1))} s`;
-  const seconds = Math.round(ms / 1_000);
-  const minutes = Math.floor(seconds / 60);
-  const hours = Math.floor(minutes / 60);
-  if (seconds < 60) return `${seconds} s`;
-  if (minutes < 60) return `${minutes} min${seconds % 60 === 0 ? "" : ` ${seconds % 60} s`}`;
-  if (hours < 48) return `${hours} h${minutes % 60 === 0 ? "" : ` ${minutes % 60} min`}`;
-  return `${Math.round(hours / 24)} days`;
 }
 
 /** `5 min ago`, `now` or `in 30 s`. Beyond a minute it leaves out the seconds. */

@@ -168,6 +168,10 @@ export const featureLevels = {
   forgivenLoss: 5,
   /** A purge also drops the tasks that return because their holder is gone. */
   purgedLosses: 5,
+  /** `queue.retry`. */
+  retryAll: 5,
+  /** Searches by health, and the running tasks. Depends on the versions of the nodes. */
+  queueHealth: 5,
   /** An event stream marks its last item. Depends on the node's version, not on the cluster's level. */
   stoppedEvent: 5,
 } as const satisfies Record<string, Level>;

@@ -628,8 +628,24 @@ export const limits = {
   eventKeepAliveMs: 15_000,
   /** An event stream is closed if its client reads nothing for this long. */
   eventStallMaxMs: 60_000,
-  /** Maximum queues listed individually in metrics and status. The rest count only in totals. */
+  /** Status and metrics list this many queues, the first by name. */
   queuesShownMaxCount: 200,
+  /** Metrics also cover up to this many queues of any name that are late or failing. */
+  troubledQueuesInMetricsMaxCount: 100,
+  /** Maximum queues, and maximum running tasks, that `truba status` lists. */
+  workShownMaxCount: 10,
+  /** A queue is late if a task has waited this long, and the queue is stalled or falls behind. */
+  lateAfterMs: 60_000,
+  /** A queue is failing if more than half of this many latest deliveries have failed. */
+  failingWindowCount: 20,
+  /** Fewer failures than this do not make a queue failing. */
+  failingMinCount: 5,
+  /** The period of a queue's recent counts, percentiles and most common error. */
+  recentPeriodMs: 300_000,
+  /** A queue's most common error is truncated to this size. */
+  commonErrorMaxBytes: 200,
+  /** Maximum tasks in the list of running tasks. */
+  runningTasksMaxCount: 1_000,
   /** A queue is reported as unattended if tasks are ready this long and no worker holds any. */
   unattendedAfterMs: 30_000,
   /** Maximum `offset` of a queue search, so that a partition's results fit in one peer frame. */
@@ -648,7 +664,11 @@ export const limits = {
   activityIntervalMs: 10_000,
   /** Number of intervals that `/v1/activity` keeps: one hour. */
   activityIntervalsCount: 360,
-  /** Rows of 24 bytes for the charts of a partition's queues: one per busy queue and interval. */
+  /** Durations that are sampled for the percentiles of one queue and interval. */
+  durationSampleMaxCount: 256,
+  /** Maximum leases of one queue that are read to find the longest. */
+  leasesReadMaxCount: 1_000,
+  /** Rows of 56 bytes for the charts of a partition's queues: one per busy queue and interval. */
   queueActivityMaxRows: 65_536,
   /** Maximum leases that are read to count the tasks of a queue's workers. */
   heldTasksReadMaxCount: 10_000,

@@ -1,5 +1,6 @@
 /** Connects the commands that work through the library. */
 import { errorText, TrubaError } from "../base/errors.ts";
+import { processLabel } from "../base/process-label.ts";
 import { RespChannel } from "../client/resp/resp-channel.ts";
 import { Truba } from "../client/truba.ts";
 import { CommandFailure } from "./command-failure.ts";
@@ -13,7 +14,7 @@ export async function withNode(
   work: (db: Truba) => Promise<unknown>,
 ): Promise<void> {
   const options = clientOptionsOf(flags);
-  const channel = new RespChannel({ ...options, discover: false });
+  const channel = new RespChannel({ ...options, discover: false, processLabel: processLabel() });
   const db = new Truba(channel, options);
   try {
     await channel.ready().catch((error: unknown) => {

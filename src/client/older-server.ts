@@ -57,6 +57,7 @@ function featuresOf({ verb, request }: AnyRequest): [Feature, string][] {
     used.push(["taskSearch", "a search of tasks needs"]);
   if (verb === "queue.purge" && request.state === "done")
     used.push(["purgeDone", "a purge of done tasks needs"]);
+  if (verb === "queue.retry") used.push(["retryAll", "retrying all tasks needs"]);
   if (verb === "queue.deaths") used.push(["taskDeaths", "onDead needs"]);
   if (verb === "queue.alter" && request.implementation !== undefined)
     used.push(["gainedPriorities", "adding priorities needs"]);

@@ -3,6 +3,7 @@ import type { TlsTrust } from "../base/network/network.ts";
 import { NodeNetwork } from "../base/network/node-network.ts";
 import { NodeTlsNetwork } from "../base/network/node-tls-network.ts";
 import { SystemClock } from "../base/time/system-clock.ts";
+import { processLabel } from "../base/process-label.ts";
 import { SystemRandom } from "../base/system-random.ts";
 import { addressList, parseAddress } from "../base/network/addresses.ts";
 import { refuseSurplus } from "../base/surplus-arguments.ts";
@@ -66,6 +67,7 @@ export async function connect(
     discover: options.discover,
     token: options.token,
     name: options.name,
+    processLabel: processLabel(),
     insert: insertIntoInbox,
   });
   const mountConsole = consoleOf(respBackend(channel));

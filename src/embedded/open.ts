@@ -11,6 +11,7 @@ import { shown } from "../base/shown-value.ts";
 import { SystemClock } from "../base/time/system-clock.ts";
 import { SystemRandom } from "../base/system-random.ts";
 import { refuseSurplus } from "../base/surplus-arguments.ts";
+import { processLabel } from "../base/process-label.ts";
 import { optionalMs } from "../client/duration.ts";
 import { clientTimeoutMs } from "../client/truba.ts";
 import { kindOfClient } from "../machines/sessions/kinds.ts";
@@ -105,6 +106,7 @@ async function openExclusive(
     let stopping: Promise<void> | undefined;
     const close = (): Promise<void> => (stopping ??= stop()).finally(() => hold?.end());
     const channel = new LocalChannel(node, clock, close, hold);
+    channel.processLabel = processLabel();
     // As if a server had exited: its ports close, and the directory can be opened again.
     node.onFatal((error) => {
       logger.error({ directory }, emergencyStop(error).message);

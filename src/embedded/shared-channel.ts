@@ -1,6 +1,7 @@
 /** The channel to a shared directory's owner. Only pending work keeps the process alive. */
 import { limits } from "../base/limits.ts";
 import type { ProcessHold } from "../base/time/process-hold.ts";
+import { processLabel } from "../base/process-label.ts";
 import type { ClientWorld } from "../client/caller.ts";
 import type { CallOptions } from "../protocol/channel.ts";
 import { RespChannel } from "../client/resp/resp-channel.ts";
@@ -28,6 +29,7 @@ export class SharedChannel extends RespChannel {
       network: folder,
       addresses: [folder.directory.address],
       discover: false,
+      processLabel: processLabel(),
       insert: insertIntoInbox,
       isInNodeProcess: () => folder.isOwner,
       // The socket of a dead owner closes. A silent owner is busy, and still has the lock.

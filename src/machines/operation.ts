@@ -135,6 +135,7 @@ export const operationCodes = {
   workflowAsk: define(186, "workflow.ask"),
   workflowForget: define(187, "workflow.forget"),
   queuePushBatch: define(188, "queue.pushbatch"),
+  queueRetry: define(189, "queue.retry"),
 } as const;
 
 /** The codes of one machine. Their names begin with its noun. */

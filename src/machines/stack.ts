@@ -286,7 +286,7 @@ export class MachineStack {
     const noticesBefore = this.notices.pending.length;
     const warningsBefore = this.notices.warnings.length;
     this.#workBeforeAtomic.copyFrom(this.work);
-    this.queues.activity.beginAtomic();
+    this.queues.meter.beginAtomic();
     this.#state.undo.begin();
     for (let index = 0; index < count; index++) {
       at = inner.open(operation.buffer, at);
@@ -301,14 +301,14 @@ export class MachineStack {
         this.notices.pending.length = noticesBefore;
         this.notices.warnings.length = warningsBefore;
         this.work.copyFrom(this.#workBeforeAtomic);
-        this.queues.activity.rollBackAtomic();
+        this.queues.meter.endAtomic("rollBack");
         return { kind: "aborted", index, code: reason.code, text: reason.text };
       }
       outcomes.push(outcome);
     }
     assert(at === operation.end, "a group has trailing bytes");
     this.#state.undo.commit();
-    this.queues.activity.commitAtomic();
+    this.queues.meter.endAtomic("commit");
     return { kind: "group", outcomes };
   }
 

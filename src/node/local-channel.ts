@@ -54,6 +54,7 @@ type Ending = Pick<SubscriptionSink<never>, "ended">;
 export class LocalChannel implements Channel {
   /** How the list of a queue's workers describes this channel. */
   via: "embedded" | "handler" = "embedded";
+  processLabel: string | undefined;
   readonly #node: LocalNode;
   readonly #requests: Requests;
   readonly #documents: DocumentService;
@@ -83,7 +84,7 @@ export class LocalChannel implements Channel {
     this.#clock = clock;
     this.#owner = requests.openOwner({
       isInProcess: true,
-      describe: () => ({ via: this.via }),
+      describe: () => ({ via: this.via, process: this.processLabel }),
       cutOff: (partition) => {
         requests.owners.giveBack(this.#owner, partition);
         const spares = (name: string) => requests.routeOf(slotOfName(name)).id !== partition;

@@ -58,9 +58,15 @@ export class WorkerLists {
     const all = [...waiting, ...others.filter(({ connection }) => !listed.has(connection))];
     const workers = all.slice(0, limits.workersShownMaxCount).map((owner) => {
       const given = names.get(owner) ?? [];
-      const { via, address, client, sinceMs } = owners.describe(owner);
+      const { via, address, client, process: label, sinceMs } = owners.describe(owner);
       const name = [...new Set(given.flatMap((each) => each || []))].sort().join(", ");
-      const known = present({ address, client: cut(client), name: cut(name), sinceMs });
+      const known = present({
+        address,
+        client: cut(client),
+        process: cut(label),
+        name: cut(name),
+        sinceMs,
+      });
       return Object.assign({ owner: ownerText(owner), via, waits: given.length }, known);
     });
     return { queue, workers, unlistedCount: Math.max(0, waiting.length - workers.length) };

@@ -24,6 +24,7 @@ const refusedAtEnd: ReadonlySet<number> = new Set([
   operationCodes.queuePop,
   operationCodes.queueExtend,
   operationCodes.queueReport,
+  operationCodes.queueRetry,
   operationCodes.queueRevive,
   operationCodes.queueReviveFound,
   operationCodes.queueReviveCounted,

@@ -205,6 +205,7 @@ export class Partition implements ProposalTarget {
     this.#stack = new MachineStack(this.state, this.#moment, parts);
     this.#stack.notices.isWanted = true;
     this.#stack.notices.logsWarnings = () => this.ledTerm > 0;
+    this.#stack.queues.meter.isLeading = () => this.ledTerm > 0;
     this.#taskWarnings = new TaskWarnings(parts);
     this.#stack.workflows.reads.histories.cache = parts.shownHistories;
     this.#stack.workflows.events.listener = (workflow, event, id) => {

@@ -1,7 +1,7 @@
 /** The requests and responses of the routes for dashboards. */
 import { limits } from "../base/limits.ts";
 import { type ValuesOf, choice, count, flag, list, moment, object, text } from "./verbs/field.ts";
-import { stats } from "./verbs/queue-fields.ts";
+import { queue, running, stats } from "./verbs/queue-fields.ts";
 
 const workSeries = {
   added: list(count("pushed, opened or started in the interval")),
@@ -19,10 +19,17 @@ export const activity = {
   runs: object(workSeries),
 };
 
+const durationSeries = {
+  p50Ms: list(count("median in ms; null for an interval without any").orNull()),
+  p95Ms: list(count("95th percentile in ms").orNull()),
+};
+
 export const queueActivity = {
   timesMs: activity.timesMs,
   intervalMs: activity.intervalMs,
   tasks: activity.tasks,
+  wait: object(durationSeries, "time from due to delivered").optional(),
+  run: object(durationSeries, "time from delivered to done or failed").optional(),
   incomplete: flag("set if the queue's partition did not respond").optional(),
 };
 
@@ -35,6 +42,7 @@ const worker = {
   ),
   address: text("the client's address, as the node sees it").optional(),
   client: text("the connection's name, or the User-Agent of a stream").optional(),
+  process: text("the client's process id and host, such as 4711@web-1").optional(),
   name: text("the names of its subscriptions, separated by commas").optional(),
   sinceMs: moment("when the connection first asked any queue for tasks").optional(),
   waits: count("its subscriptions and waiting pops; with 0, it only holds tasks"),
@@ -48,13 +56,55 @@ export const queueWorkers = {
   unreportedNodes: list(text("a node whose workers are missing from the list")),
 };
 
-export const queueSorts = ["name", "waiting", "delayed", "leased", "dead", "bytes"] as const;
-export const queueFilters = ["dead", "unattended", "paused"] as const;
+const runningTask = {
+  queue,
+  ...running,
+  name: text("the task's name").optional(),
+  deliveries: count("number of deliveries so far, including this one"),
+  holder: text("the id of the connection that holds it, or detached, or reserved"),
+  node: worker.node.optional(),
+  via: worker.via.optional(),
+  address: worker.address,
+  client: worker.client,
+  process: worker.process,
+};
+
+export const runningQuery = {
+  count: count("maximum number of tasks (default: 100)", {
+    min: 1,
+    max: limits.runningTasksMaxCount,
+  }).optional(),
+  wait: flag("wait a few seconds for the other nodes' reports (default: true)").optional(),
+};
+
+export const runningTasks = {
+  total: count("leased tasks of all queues", { example: 1 }),
+  tasks: list(object(runningTask), "longest first; with their connections, as far as known"),
+  incomplete: flag("set if a partition did not respond").optional(),
+};
+
+export const queueSorts = [
+  "name",
+  "waiting",
+  "delayed",
+  "leased",
+  "dead",
+  "bytes",
+  "wait",
+  "trouble",
+] as const;
+export const queueFilters = ["dead", "unattended", "paused", "troubled"] as const;
 
 export const queueSearch = {
   match: text("case-insensitive substring of the name").optional(),
-  only: choice(queueFilters, "filter; dead selects queues with dead tasks").optional(),
-  sort: choice(queueSorts, "sort key; names ascend and numbers descend (default: name)").optional(),
+  only: choice(
+    queueFilters,
+    "filter; dead selects queues with dead tasks, and troubled the late or failing ones",
+  ).optional(),
+  sort: choice(
+    queueSorts,
+    "sort key; names ascend and numbers descend; trouble puts failing queues first, then late ones, then the rest by wait (default: name)",
+  ).optional(),
   reverse: flag("reverse the sort order").optional(),
   offset: count("queues to skip", { max: limits.queueSearchOffsetMaxCount }).optional(),
   count: count("maximum number of queues (default: 100)", {
@@ -78,9 +128,20 @@ export type WorkCounts = Readonly<Record<keyof typeof workSeries, number>>;
 export type Activity = ValuesOf<typeof activity>;
 export type QueueActivity = ValuesOf<typeof queueActivity>;
 export type QueueWorkers = ValuesOf<typeof queueWorkers>;
+export type RunningTask = ValuesOf<typeof runningTask>;
+export type RunningTasks = ValuesOf<typeof runningTasks>;
 export type QueueWorker = ValuesOf<typeof worker>;
 /** The console passes `undefined` to clear a field. */
 export type QueueSearch = {
   readonly [Name in keyof typeof queueSearch]?: (typeof queueSearch)[Name]["value"];
 };
 export type FoundQueues = ValuesOf<typeof foundQueues>;
+
+/** The reply to TRUBA.WORK. */
+export interface WorkStatus {
+  /** The number of late or failing queues. */
+  readonly troubledCount: number;
+  /** The first queues that have work, sorted by trouble. */
+  readonly queues: FoundQueues["queues"];
+  readonly running: RunningTasks;
+}

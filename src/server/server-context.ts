@@ -128,6 +128,7 @@ export interface ListedClient {
   /** Set by CLIENT SETNAME; empty if unset. */
   name: string;
   /** Set by CLIENT SETINFO. */
+  process: string;
   libraryName: string;
   libraryVersion: string;
   lastCommand: string;

@@ -95,7 +95,7 @@ suite("failover over RESP", () => {
     await db.records().set(key, "v");
     assert.deepEqual(
       other.cluster.requests.map(([, command]) => command),
-      ["HELLO", "HEARTBEAT"],
+      ["HELLO", "CLIENT", "HEARTBEAT"],
     );
     assert.equal(own.cluster.records.get(key), "v");
   });

@@ -64,14 +64,38 @@ suite("the console's list of findings", () => {
     failingSchedulesCount: 0,
   };
   const none = { total: 0, queues: [] };
-  const found = (changes: object, dead: object = none, unattended: object = none) =>
+  const found = (
+    changes: object,
+    dead: object = none,
+    unattended: object = none,
+    troubled = unattended,
+  ) =>
     findingsOf({ ...calm, ...changes } as unknown as NodeStatus, {
       dead: dead as FoundQueues,
       unattended: unattended as FoundQueues,
+      troubled: troubled as FoundQueues,
     }).map(({ tone, text, href: to }) => `${tone} ${to} ${text}`);
 
   test("a busy but healthy node has no findings", () => {
     assert.deepEqual(found({}), []);
+  });
+
+  test("a late or failing queue links to the tab that shows its cause", () => {
+    const health = { oldestWaitMs: 90_000, retrying: 3, recent: { dead: 0 } };
+    const error = { reason: "502 Bad Gateway\n<html>" };
+    const queues = [
+      { queue: "a", health: { ...health, failing: true, error } },
+      { queue: "b", health: { ...health, failing: true, error, retrying: 0, recent: { dead: 9 } } },
+      { queue: "c", health: { ...health, late: "hung", longest: { task: 7, runMs: 3_600_000 } } },
+      { queue: "d", health: { ...health, late: "backlog" } },
+    ];
+    assert.deepEqual(found({}, none, none, { total: 6, queues }), [
+      "bad #/queues/a?state=delayed The queue a is failing: 502 Bad Gateway",
+      "bad #/queues/b?state=dead The queue b is failing: 502 Bad Gateway",
+      "bad #/queues/c?state=leased The queue c is 1 min 30 s late: task 7 has run for 1 h, and its handler may hang",
+      "mild #/queues/d?state=activity The queue d is 1 min 30 s late: tasks arrive faster than the workers finish them",
+      "mild #/queues?only=troubled&sort=trouble 2 more queues late or failing",
+    ]);
   });
 
   test("failed work is listed before late work, each finding with its link", () => {
@@ -89,7 +113,7 @@ suite("the console's list of findings", () => {
       "bad #/queues?only=dead&sort=dead Dead tasks in 6 more queues",
       "bad #/workflows/order?state=blocked 2 blocked runs of order",
       "bad #/sessions?kind=cart&state=dead 1 dead session of cart",
-      "bad #/sessions?kind=cart The handler of cart is paused: ECONNREFUSED",
+      "bad #/sessions?kind=cart The handler of cart is slowed or paused: ECONNREFUSED",
       "bad #/schedules/kind/cart/daily The schedule daily cannot fire: KINDCLOSED",
       "bad #/schedules 2 more schedules cannot fire",
       "mild #/queues/returns No worker for the 1,200 tasks in returns",

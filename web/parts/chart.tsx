@@ -16,7 +16,8 @@ const dashes = [[], [6, 3], [2, 3]];
 
 interface Line {
   readonly label: string;
-  readonly values: readonly number[];
+  /** `null` for an interval without a value. */
+  readonly values: readonly (number | null)[];
 }
 
 interface ChartProps {
@@ -24,17 +25,19 @@ interface ChartProps {
   readonly unit: string;
   readonly timesMs: readonly number[];
   readonly lines: readonly Line[];
+  readonly format?: (value: number) => string;
 }
 
 const short = new Intl.NumberFormat("en-US", { notation: "compact", maximumSignificantDigits: 3 });
+const shortText = (value: number): string => short.format(value);
 
-export function Chart({ title, unit, timesMs, lines }: ChartProps) {
+export function Chart({ title, unit, timesMs, lines, format = shortText }: ChartProps) {
   const box = useRef<HTMLDivElement>(null);
   const plot = useRef<uPlot | undefined>(undefined);
   const [pointed, setPointed] = useState<number | undefined>(undefined);
   useLayoutEffect(() => {
     const element = must(box.current ?? undefined);
-    const made = new uPlot(optionsOf(element, lines.length, setPointed), [], element);
+    const made = new uPlot(optionsOf(element, lines.length, format, setPointed), [], element);
     plot.current = made;
     const sizes = new ResizeObserver(() => made.setSize({ width: element.clientWidth, height }));
     sizes.observe(element);
@@ -50,9 +53,13 @@ export function Chart({ title, unit, timesMs, lines }: ChartProps) {
   useLayoutEffect(() => {
     plot.current?.setData([[...timesMs], ...lines.map(({ values }) => [...values])]);
   }, [timesMs]);
-  const at = pointed ?? timesMs.length - 1;
+  const shown = ({ values }: Line): string => {
+    const value =
+      pointed === undefined ? values.findLast((each) => each !== null) : values[pointed];
+    return value === null ? "none" : format(value ?? 0);
+  };
   const peaks = lines.map(
-    ({ label, values }) => `${label} ${short.format(Math.max(0, ...values))}`,
+    ({ label, values }) => `${label} ${format(Math.max(0, ...values.map(Number)))}`,
   );
   return (
     <figure class="chart">
@@ -61,9 +68,9 @@ export function Chart({ title, unit, timesMs, lines }: ChartProps) {
       </figcaption>
       <div ref={box} role="img" aria-label={`${title} at its highest: ${peaks.join(", ")}`} />
       <ul>
-        {lines.map(({ label, values }) => (
+        {lines.map((line) => (
           <li>
-            {label} <b>{short.format(values[at] ?? 0)}</b>
+            {line.label} <b>{shown(line)}</b>
           </li>
         ))}
       </ul>
@@ -77,6 +84,7 @@ const clockText = (ms: number, stepMs: number): string =>
 function optionsOf(
   element: HTMLElement,
   linesCount: number,
+  format: (value: number) => string,
   point: (at: number | undefined) => void,
 ): uPlot.Options {
   // A canvas cannot use CSS variables, so they are read on each redraw.
@@ -110,9 +118,9 @@ function optionsOf(
       },
       {
         ...axis,
-        size: 44,
+        size: format === shortText ? 44 : 56,
         grid: { stroke: colour("--line"), width: 1 },
-        values: (_plot, ticks) => ticks.map((value) => short.format(value)),
+        values: (_plot, ticks) => ticks.map(format),
       },
     ],
     series: [
@@ -121,6 +129,7 @@ function optionsOf(
         stroke: colour(`--series-${at + 1}`),
         width: 2,
         dash,
+        spanGaps: true,
         points: { size: 4 },
       })),
     ],

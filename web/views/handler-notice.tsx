@@ -8,7 +8,8 @@ export function HandlerNotice({ source, name }: Pick<HandlerStatus, "source" | "
   if (handler === undefined || handler.up) return null;
   return (
     <Notice>
-      The handler is paused: {handler.reason}. Delivery resumes automatically once this is fixed.
+      The handler is slowed or paused: {handler.reason}. Delivery recovers by itself once this is
+      fixed.
     </Notice>
   );
 }

@@ -3,7 +3,7 @@ import type { Activity } from "../../src/protocol/overview.ts";
 import { href } from "../address.ts";
 import { type Finding, type TroubledQueues, findingsOf } from "../attention.ts";
 import { sendForJson } from "../http.ts";
-import { useStatus } from "../node-context.ts";
+import { useNodeFeature, useStatus } from "../node-context.ts";
 import { Chart, activityEveryMs } from "../parts/chart.tsx";
 import { CopyButton } from "../parts/copy-button.tsx";
 import { Badge, Card, Facts, Loaded, Title } from "../parts/layout.tsx";
@@ -16,7 +16,8 @@ const namedQueuesCount = 5;
 
 export function Overview() {
   const status = useStatus();
-  const queues = usePolled(loadTroubledQueues, []);
+  const hasHealth = useNodeFeature("queueHealth");
+  const queues = usePolled((signal) => loadTroubledQueues(hasHealth, signal), [hasHealth]);
   const activity = usePolled(
     (signal) => sendForJson<Activity>("v1/activity", { signal }),
     [],
@@ -48,12 +49,18 @@ export function Overview() {
   );
 }
 
-async function loadTroubledQueues(signal: AbortSignal): Promise<TroubledQueues> {
-  const [dead, unattended] = await Promise.all([
+async function loadTroubledQueues(
+  hasHealth: boolean,
+  signal: AbortSignal,
+): Promise<TroubledQueues> {
+  const [dead, unattended, troubled] = await Promise.all([
     searchQueues({ only: "dead", sort: "dead", count: namedQueuesCount }, signal),
     searchQueues({ only: "unattended", sort: "waiting", count: namedQueuesCount }, signal),
+    hasHealth
+      ? searchQueues({ only: "troubled", sort: "trouble", count: namedQueuesCount }, signal)
+      : { total: 0, queues: [] },
   ]);
-  return { dead, unattended };
+  return { dead, unattended, troubled };
 }
 
 function Findings({ findings }: { findings: readonly Finding[] }) {
@@ -120,6 +127,7 @@ function Totals() {
           facts={[
             ["Queues", sectionLink("queues", queuesCount)],
             ["Tasks", sectionLink("queues", sum(Object.values(tasks)))],
+            ["Running tasks", sectionLink("running", tasks.leased)],
             ["Open runs", sectionLink("workflows", openRuns)],
             ["Sessions", sectionLink("sessions", sum(Object.values(sessions)))],
             ["Records", sectionLink("records", records)],

@@ -14,12 +14,13 @@ import {
 import { counted } from "../text.ts";
 import { base64Of } from "../values.ts";
 import { type Answer, call } from "../verbs.ts";
+import { RetryAll } from "./queue-health.tsx";
 import { ReviveAll } from "./revive-actions.tsx";
 import { profileFields } from "./task-profile.ts";
 
 type Stats = Answer<"queue.stats">;
 
-export function QueueActions({ stats: { queue, paused } }: { stats: Stats }) {
+export function QueueActions({ stats: { queue, paused, health } }: { stats: Stats }) {
   const hasKeys = useFeature("taskKeys");
   const hasProfiles = useFeature("taskProfiles");
   const fields = {
@@ -36,6 +37,7 @@ export function QueueActions({ stats: { queue, paused } }: { stats: Stats }) {
   };
   return (
     <>
+      {health && <RetryAll queue={queue} health={health} />}
       <Action
         ask={{ title: `Push a task to ${queue}`, fields, submit: "Push" }}
         run={async ({ text, ifExists, ...options }) => {

@@ -15,7 +15,7 @@ export function QueueCharts({ queue }: { queue: string }) {
   return <Loaded polled={polled}>{(activity) => <Charts {...activity} />}</Loaded>;
 }
 
-function Charts({ timesMs, intervalMs, tasks, incomplete }: QueueActivity) {
+function Charts({ timesMs, intervalMs, tasks, wait, run, incomplete }: QueueActivity) {
   if (incomplete)
     return (
       <Notice mild>
@@ -37,6 +37,25 @@ function Charts({ timesMs, intervalMs, tasks, incomplete }: QueueActivity) {
         timesMs={timesMs}
         lines={[{ label: "waiting", values: tasks.backlog }]}
       />
+      {wait && <Times title="Wait" unit="from due to delivered" timesMs={timesMs} {...wait} />}
+      {run && <Times title="Run time" unit="from delivered to ended" timesMs={timesMs} {...run} />}
     </div>
   );
+}
+
+type TimesProps = NonNullable<QueueActivity["wait"]> & Pick<QueueActivity, "timesMs">;
+
+function Times({ p50Ms, p95Ms, ...chart }: TimesProps & { title: string; unit: string }) {
+  const lines = [
+    { label: "p50", values: p50Ms },
+    { label: "p95", values: p95Ms },
+  ];
+  return <Chart {...chart} lines={lines} format={shortSpanText} />;
+}
+
+/** One unit, so that it fits beside the axis. */
+function shortSpanText(ms: number): string {
+  const units = { h: 3_600_000, min: 60_000, s: 1_000 };
+  const [unit, size] = Object.entries(units).find(([, each]) => ms >= each) ?? ["ms", 1];
+  return `${Number((ms / size).toPrecision(ms / size < 100 ? 2 : 3))} ${unit}`;
 }

@@ -20,7 +20,8 @@ const columns: readonly Column<QueueWorker>[] = [
   {
     title: "Worker",
     class: "name",
-    cell: ({ name, client }) => name ?? client ?? <span class="quiet">unnamed</span>,
+    cell: ({ name, client, process }) =>
+      name ?? client ?? process ?? <span class="quiet">unnamed</span>,
   },
   {
     title: "Connection",
@@ -45,8 +46,13 @@ export function loadWorkers(queue: string, signal: AbortSignal): Promise<QueueWo
   return sendForJson(`v1/queue-workers${queryText({ queue, wait: false })}`, { signal });
 }
 
-export function connectionText({ via, address, name, client }: QueueWorker): string {
-  return [viaTexts[via], address, name && client].filter(Boolean).join(" · ");
+/** Leaves out the client or the process if it stands in for the worker's name. */
+export function connectionText(
+  worker: Omit<QueueWorker, "name"> & { readonly name?: string | undefined },
+): string {
+  const { via, address, name, client, process } = worker;
+  const parts = [(name ?? client) && process, viaTexts[via], address, name && client];
+  return parts.filter(Boolean).join(" · ");
 }
 
 function List({ workers, unlistedCount, otherHeld = 0, unreportedNodes }: QueueWorkers) {

@@ -12,6 +12,7 @@ import { type Answer, call } from "../verbs.ts";
 import { HandlerNotice } from "./handler-notice.tsx";
 import { PurgeDone, QueueActions, StateActions } from "./queue-actions.tsx";
 import { QueueCharts } from "./queue-charts.tsx";
+import { Health } from "./queue-health.tsx";
 import { History } from "./queue-history.tsx";
 import { QueueSettings } from "./queue-settings.tsx";
 import { Workers } from "./queue-workers.tsx";
@@ -59,6 +60,7 @@ export function Queue({ queue, query }: { queue: string; query: Address["query"]
         {queue}
       </Title>
       <HandlerNotice source="queue" name={queue} />
+      {stats?.health && <Health queue={queue} health={stats.health} />}
       <Loaded polled={polled} missing={<Missing>There is no such queue.</Missing>}>
         {(loaded) => (
           <Card>

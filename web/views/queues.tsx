@@ -1,5 +1,6 @@
 /** The list of queues. The node searches and sorts, so the page stays fast with many queues. */
 import { sizeText } from "../../src/base/size.ts";
+import { drainText } from "../../src/protocol/health-text.ts";
 import {
   type FoundQueues,
   type QueueSearch,
@@ -14,16 +15,20 @@ import { choiceField, textField } from "../parts/fields.ts";
 import { Badge, Card, Empty, Loaded, Notice, Tabs, Title } from "../parts/layout.tsx";
 import { Filter } from "../parts/search.tsx";
 import { type Column, CountLink, Pager, Table, rowsPerPage } from "../parts/table.tsx";
-import { Time } from "../parts/value.tsx";
 import { usePolled } from "../polling.ts";
-import { capitalized, countText, counted } from "../text.ts";
+import { capitalized, countText, counted, spanText } from "../text.ts";
 import { call } from "../verbs.ts";
 import { Queue } from "./queue.tsx";
 import { Task } from "./task.tsx";
 
 type Found = FoundQueues["queues"][number];
 
-const filterTitles = { dead: "With dead tasks", unattended: "Without workers", paused: "Paused" };
+const filterTitles = {
+  troubled: "Late or failing",
+  dead: "With dead tasks",
+  unattended: "Without workers",
+  paused: "Paused",
+};
 
 export function Queues({ path: [queue, task], query }: Address) {
   if (queue === undefined) return <QueueList query={query} />;
@@ -132,11 +137,13 @@ function columnsOf(search: QueueSearch, to: (changes: QueueSearch) => string): C
       title: "Queue",
       class: "name",
       sort: sortBy("name"),
-      cell: ({ queue, paused, unattended }) => (
+      cell: ({ queue, paused, unattended, health }) => (
         <>
           <a href={href(["queues", queue])}>{queue}</a>{" "}
           {paused && <Badge tone="mild">paused</Badge>}
           {unattended && <Badge tone="mild">no worker</Badge>}
+          {health?.late && !unattended && <Badge tone="mild">late</Badge>}{" "}
+          {health?.failing && <Badge tone="bad">failing</Badge>}
         </>
       ),
     },
@@ -159,10 +166,12 @@ function columnsOf(search: QueueSearch, to: (changes: QueueSearch) => string): C
       cell: ({ payloadBytes }) => sizeText(payloadBytes),
     },
     {
-      title: "Next task pushed",
+      title: "Oldest wait",
       class: "number minor",
-      cell: ({ nextPushedAtMs }) => <Time ms={nextPushedAtMs} />,
+      sort: sortBy("wait"),
+      cell: ({ health }) => (health?.oldestWaitMs ? spanText(health.oldestWaitMs) : ""),
     },
+    { title: "Backlog", class: "minor", cell: ({ health }) => health && drainText(health) },
   ];
 }
 

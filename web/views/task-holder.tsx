@@ -8,7 +8,7 @@ import { spanText, timeText } from "../text.ts";
 import { call } from "../verbs.ts";
 import { connectionText, loadWorkers } from "./queue-workers.tsx";
 
-const withoutConnection: Readonly<Record<string, string>> = {
+export const withoutConnection: Readonly<Record<string, string>> = {
   detached: "no connection: popped over HTTP, or detached",
   reserved: "reserved until its worker reconnects",
 };
@@ -74,9 +74,9 @@ function useHolder(task: Partial<ListedTask>, connections: readonly QueueWorker[
   const sinceMs = leasedAtMs ?? startedAtMs;
   // Below feature level 4 a lease has no name, so any worker of its connection may hold it.
   const name = leasedAtMs === undefined ? connection?.name : worker;
-  const place = connection && `${connectionText(connection)} · at ${connection.node}`;
+  const place = connection && `${connectionText({ ...connection, name })} · at ${connection.node}`;
   return {
-    name: name ?? connection?.client,
+    name: name ?? connection?.client ?? connection?.process,
     place: unconnected ?? place ?? "its node has not reported the connection",
     held: sinceMs && (
       <time title={timeText(sinceMs)}>{spanText(Math.max(0, nowMs - sinceMs))}</time>

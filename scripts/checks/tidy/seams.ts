@@ -23,6 +23,7 @@ const allowed: Readonly<Record<string, readonly Reach[]>> = {
   "src/base/time/system-clock.ts": ["time", "timers", "process"],
   "src/base/time/microtasks.ts": ["process"],
   "src/base/async-context.ts": ["process"],
+  "src/base/process-label.ts": ["process"],
   "src/base/quiet-rejections.ts": ["process"],
   "src/base/system-random.ts": ["random"],
   "src/base/console-logger.ts": ["console"],

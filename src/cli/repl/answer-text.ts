@@ -6,12 +6,13 @@
 import { isUtf8 } from "node:buffer";
 import { durationText } from "../../base/time/duration.ts";
 import { responseIn } from "../../client/resp/resp-responses.ts";
-import type { TaskFailure } from "../../protocol/results/queue-results.ts";
+import type { QueueHealth, TaskFailure } from "../../protocol/results/queue-results.ts";
 import { RespError, type RespReply } from "../../protocol/resp/resp-reply.ts";
 import { runStates } from "../../protocol/verbs/workflow-fields.ts";
 import { placeText } from "../commands/node-commands.ts";
 import { cellText, momentText, pairsText, tableText, type Column } from "../output.ts";
 import { failureText } from "./failure-text.ts";
+import { healthPairs } from "./health-pairs.ts";
 import { fieldsOf, type ReplyFields } from "./reply-fields.ts";
 import { dryRunText } from "./retry-text.ts";
 import { itemListText } from "./map-text.ts";
@@ -272,6 +273,7 @@ function listText(
 
 function detailsText(fields: ReplyFields, screen: Screen): string {
   const pairs = [...fields].flatMap(([name, value]): [string, string][] => {
+    if (name === "health") return healthPairs(responseIn(value) as QueueHealth);
     if (name !== "records" || !Array.isArray(value))
       return [[titleOf(name), fieldText(name, value, screen)]];
     return value.map((record, at) => [`record ${at + 1}`, plainText(record)]);

@@ -39,6 +39,7 @@ const others = [
   "queue cancel emails --task-key user-7",
   "queue peek emails --match ord_1017 --newest",
   "queue revive emails --match 'mailbox unavailable'",
+  "queue retry emails",
   "queue pushmany emails ann bob",
   "queue pushmany emails --file lines.txt",
   "queue pop emails --wait 10s --lease 5m",

@@ -2,7 +2,7 @@
 import type { Command } from "@commander-js/extra-typings";
 
 export const nouns = {
-  queue: "create and inspect queues; push, revive and cancel tasks",
+  queue: "create and inspect queues; push, retry, revive and cancel tasks",
   workflow: "start, inspect, signal and retry workflow runs",
   session: "open, inspect and revive sessions",
   schedule: "create, pause and run schedules",

@@ -120,6 +120,7 @@ const outcomes: Outcomes = {
     (given["task"] ?? given["key"]) === undefined
       ? `Revived ${tasks(count)} in ${queue(given)}.`
       : found(count > 0, "Revived", `dead ${task(given)}`),
+  "queue.retry": ({ count }, given) => `Retrying ${tasks(count)} in ${queue(given)} now.`,
   "queue.pause": (response, given) => changed(response.changed, "Paused", queue(given)),
   "queue.resume": (response, given) => changed(response.changed, "Resumed", queue(given)),
 

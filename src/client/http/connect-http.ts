@@ -4,6 +4,7 @@ import { browserFetch, type Fetch } from "../../base/network/browser-fetch.ts";
 import { BrowserRandom } from "../../base/browser-random.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { addressList } from "../../base/network/addresses.ts";
+import { processLabel } from "../../base/process-label.ts";
 import { refuseSurplus } from "../../base/surplus-arguments.ts";
 import { HttpChannel } from "./http-channel.ts";
 import { type NamesOf, optionsOf } from "../options.ts";
@@ -52,6 +53,7 @@ export async function connect(
     others: others.map(originOf),
     discover: options.discover,
     token: options.token,
+    processLabel: processLabel(),
   });
   const db = new Truba(channel, { clock, random }, options);
   return Truba.reached(db, (untilMs) => channel.reach(untilMs));

@@ -63,6 +63,7 @@ export interface HttpChannelOptions {
   readonly discover?: boolean | undefined;
   /** The access token, if the node requires one. */
   readonly token?: string | undefined;
+  readonly processLabel?: string | undefined;
 }
 
 /** The errors that a ready node may return for one partition. */
@@ -395,11 +396,12 @@ export class HttpChannel implements Channel {
 
   #fetch(url: string, sent: HttpExchange): Promise<Response> {
     const { method, path, body, requestId, signal } = sent;
-    const { token } = this.#options;
+    const { token, processLabel } = this.#options;
     const headers = present({
       authorization: token === undefined ? undefined : `Bearer ${token}`,
       "content-type": body === undefined ? undefined : "application/json",
       "idempotency-key": requestId,
+      "user-agent": processLabel && `truba (${processLabel})`,
       ...sent.headers,
     });
     return this.#options.fetch(url + path, { method, headers, ...present({ signal, body }) });

@@ -487,4 +487,14 @@ export class Queue<In, Out = In, Result = unknown, ResultInput = unknown> {
     const request = { queue: this.name, ...present({ task, key, match, keepDeliveries }) };
     return (await this.#caller.call("queue.revive", request, given)).count;
   }
+
+  /**
+   * Makes all tasks that wait for a retry due now, and returns how many. Planned tasks keep their
+   * times. Each retry uses one of its task's attempts. Needs feature level 5.
+   * @example const count = await emails.retry();
+   */
+  async retry(options?: WriteOptions): Promise<number> {
+    const limited = optionsOf(options, writeNames, "retry");
+    return (await this.#caller.call("queue.retry", { queue: this.name }, limited)).count;
+  }
 }

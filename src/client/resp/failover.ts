@@ -30,6 +30,7 @@ export interface FailoverOptions {
   readonly token?: string | undefined;
   /** The connection's name in lists of clients. */
   readonly name?: string | undefined;
+  readonly processLabel?: string | undefined;
   /** Timeouts. Default: the client values in `limits`. */
   readonly patience?: LinkTimeouts;
 }
@@ -257,9 +258,19 @@ export class Failover {
   }
 
   #dial(address: Address, own: Partial<LinkOptions> & { owner: LinkOwner }): Promise<RespLink> {
-    const { network, clock, name, patience = defaultTimeouts } = this.#options;
+    const { network, clock, name, processLabel, patience = defaultTimeouts } = this.#options;
     const { time, token } = this;
-    return RespLink.open({ network, clock, time, token, name, address, patience, ...own });
+    return RespLink.open({
+      network,
+      clock,
+      time,
+      token,
+      name,
+      processLabel,
+      address,
+      patience,
+      ...own,
+    });
   }
 
   #adopt(link: RespLink): void {

@@ -58,6 +58,7 @@ export interface LinkOptions {
   readonly address: Address;
   readonly token?: string | undefined;
   readonly name?: string | undefined;
+  readonly processLabel?: string | undefined;
   readonly owner: LinkOwner;
   /** Aborts connecting and the handshake. */
   readonly signal?: AbortSignal | undefined;
@@ -310,7 +311,7 @@ export class RespLink {
     });
   }
 
-  #handshake({ token, name, patience }: LinkOptions): Promise<void> {
+  #handshake({ token, name, processLabel, patience }: LinkOptions): Promise<void> {
     const asked = this.#time.moment();
     const words = ["HELLO", "3"];
     if (token !== undefined) words.push("AUTH", "default", token);
@@ -334,6 +335,10 @@ export class RespLink {
           reject(noConnection(this.address, why, this.#foreign === undefined));
         },
       });
+      if (processLabel === undefined) return;
+      // A node before version 0.8.0 responds with an error, and the link works without it.
+      this.write(["CLIENT", "SETINFO", "PROCESS", processLabel]);
+      this.expect({ reply: () => {} });
     });
   }
 

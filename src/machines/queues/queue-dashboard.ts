@@ -1,7 +1,9 @@
 /** Reads for the console and the metrics, which no verb offers. */
 import { limits } from "../../base/limits.ts";
-import type { QueueActivity } from "../../protocol/overview.ts";
+import type { QueueActivity, RunningTask } from "../../protocol/overview.ts";
 import { detached, ownerText } from "../owner.ts";
+import type { Outcomes } from "./health/outcomes.ts";
+import { longestLeases } from "./health/running-tasks.ts";
 import { dead, leased, waiting } from "./rows/delivery-row.ts";
 import type { QueueTables } from "./queue-tables.ts";
 import type { QueueState } from "./queue.ts";
@@ -75,7 +77,17 @@ export class QueueDashboard {
 
   activity(asked: { queue: string; sinceMs: number; nowMs: number }): QueueActivity | undefined {
     const queue = this.#tables.named(asked.queue);
-    return queue && this.#tables.activity.read(queue, asked);
+    return queue && this.#tables.meter.activity.read(queue, asked);
+  }
+
+  /** The leased tasks of all queues that have been held longest. */
+  running(asked: { nowMs: number; count: number }): { total: number; tasks: RunningTask[] } {
+    const tables = this.#tables;
+    return { total: tables.totals.leased, tasks: longestLeases(tables, tables.all, asked) };
+  }
+
+  totalsOf(name: string): Outcomes["totals"] | undefined {
+    return this.#tables.named(name)?.outcomes?.totals;
   }
 
   holders(name: string): QueueHolders | undefined {

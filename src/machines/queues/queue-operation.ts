@@ -67,6 +67,7 @@ const builders: Builders<Exclude<QueueVerb, VerbOf<"queue", "read">>> = {
     onLeases(request, operationCodes.queueReport, (writer) =>
       writer.u8(reportSteps.indexOf(request.step)),
     ),
+  "queue.retry": (request) => retryOperation(request, 0, 0),
   "queue.revive": (request) => reviveOperation(request, 0),
 };
 
@@ -151,6 +152,18 @@ export function purgeOperation(
     writer.f64(upTo);
   });
   return needingIf(keepDelayed, "taskSelection", operation);
+}
+
+/** `upTo` and `after` have the same meaning as in {@link reviveOperation}. */
+export function retryOperation(
+  { queue }: RequestOf<"queue.retry">,
+  upTo: number,
+  after: number,
+): Operation {
+  return named(queue, operationCodes.queueRetry, (writer) => {
+    writer.f64(upTo);
+    writer.f64(after);
+  });
 }
 
 /**

@@ -1,9 +1,10 @@
 /**
- * Filters and sorts the queues of one partition. The search visits each queue once, reads only its
- * counts, and sorts at most twice the requested number of queues at a time.
+ * Filters and sorts the queues of one partition. The search visits each queue once, reads no list
+ * of tasks, and sorts at most twice the requested number of queues at a time.
  */
 import { limits } from "../../base/limits.ts";
 import type { QueueSearch } from "../../protocol/overview.ts";
+import { HealthCheck, isUnattended, needsNoProgress } from "./health/queue-health.ts";
 import { dead, delayed, leased, waiting } from "./rows/delivery-row.ts";
 import type { QueueTables } from "./queue-tables.ts";
 import type { QueueState } from "./queue.ts";
@@ -34,8 +35,9 @@ export function rankQueues(tables: QueueTables, search: QueueSearch, nowMs: numb
     if (only === "dead" && deadCount(tables, queue) === 0) continue;
     if (only === "unattended" && !isUnattended(tables, queue, nowMs)) continue;
     if (match !== "" && !queue.name.toLowerCase().includes(match)) continue;
+    if (only === "troubled" && severityOf(new HealthCheck(tables, queue, nowMs)) === 0) continue;
     total++;
-    const ranked = { name: queue.name, value: sortValues[sort](tables, queue) };
+    const ranked = { name: queue.name, value: sortValues[sort](tables, queue, nowMs) };
     if (last !== undefined && compare(ranked, last) > 0) continue;
     if (first.push(ranked) < 2 * end) continue;
     first = first.sort(compare).slice(0, end);
@@ -55,21 +57,7 @@ export function comparatorOf({ reverse }: QueueSearch): (a: RankedQueue, b: Rank
   return (a, b) => sign * (b.value - a.value || (a.name < b.name ? -1 : 1));
 }
 
-/**
- * Whether a task has been available for some time without any worker taking it. Dead-letter queues
- * are exempt, because they need no worker.
- */
-export function isUnattended(tables: QueueTables, queue: QueueState, nowMs: number): boolean {
-  return (
-    nowMs - queue.offeredSinceMs >= limits.unattendedAfterMs &&
-    queue.unblockedCount > 0 &&
-    queue.count(leased) === 0 &&
-    tables.allowance(queue) > 0 &&
-    !tables.deadLetterQueues.has(queue.name)
-  );
-}
-
-type SortValue = (tables: QueueTables, queue: QueueState) => number;
+type SortValue = (tables: QueueTables, queue: QueueState, nowMs: number) => number;
 
 const sortValues: Readonly<Record<NonNullable<QueueSearch["sort"]>, SortValue>> = {
   name: () => 0,
@@ -78,7 +66,25 @@ const sortValues: Readonly<Record<NonNullable<QueueSearch["sort"]>, SortValue>> 
   leased: (_, queue) => queue.count(leased),
   dead: deadCount,
   bytes: (_, queue) => queue.payloadBytes,
+  wait: (tables, queue, nowMs) => new HealthCheck(tables, queue, nowMs).oldestWaitMs,
+  trouble(tables, queue, nowMs) {
+    if (needsNoProgress(tables, queue)) return 0;
+    const check = new HealthCheck(tables, queue, nowMs);
+    const isActive = nowMs - (queue.outcomes?.progressAtMs ?? -Infinity) < limits.recentPeriodMs;
+    return severityOf(check) * severityStep + Math.max(check.oldestWaitMs, Number(isActive));
+  },
 };
+
+/** Longer than any wait in ms. */
+const severityStep = 2 ** 48;
+
+/** Forgotten queues without a worker may be many, and must not hide the others. */
+function severityOf(check: HealthCheck): number {
+  if (check.isFailing) return 3;
+  const { late } = check.lateness;
+  if (late === undefined) return 0;
+  return late === "unattended" ? 1 : 2;
+}
 
 /** Counts the tasks that `queue.revive` would restore. */
 function deadCount({ deadLetters }: QueueTables, queue: QueueState): number {

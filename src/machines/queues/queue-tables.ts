@@ -17,10 +17,10 @@ import type { MachineContext } from "../notices.ts";
 import { NumberSet, changeSet, numberSetBytes } from "../number-set.ts";
 import { Holdings } from "../owner.ts";
 import { SortedRows } from "../sorted-rows.ts";
-import { ActivityRing } from "./activity-ring.ts";
 import { BundleList } from "./bundle-list.ts";
 import { BundleRows } from "./rows/bundle-row.ts";
 import { Deaths, anyDeath } from "./deaths.ts";
+import { QueueMeter } from "./health/queue-meter.ts";
 import { DedupRows } from "./rows/dedup-rows.ts";
 import { DeliveryRows, dead, delayed, leased, waiting } from "./rows/delivery-row.ts";
 import { DoneTasks } from "./rows/done-tasks.ts";
@@ -76,7 +76,7 @@ export class QueueTables {
   /** Rows of (earliest expiry in a bundle, number of its head). */
   readonly bundleExpiries: SortedRows;
   readonly holdings: Holdings;
-  readonly activity: ActivityRing;
+  readonly meter: QueueMeter;
   /** The numbers of deleted queues that still have tasks. */
   readonly #deleted: NumberSet;
   /** Called when the queue has a task that is ready for delivery. */
@@ -113,7 +113,7 @@ export class QueueTables {
     this.#moment = moment;
     this.#heap = state.heap;
     this.context = context;
-    this.activity = new ActivityRing(moment);
+    this.meter = new QueueMeter(moment, state.heap);
     this.queues = new QueueRows(state);
     this.tasks = new TaskRows(state);
     this.bundles = new BundleRows(state);
@@ -167,7 +167,7 @@ export class QueueTables {
 
   *loaded(): Steps {
     this.#loading = true;
-    this.activity.loaded();
+    this.meter.loaded();
     yield* this.queues.table.eachInSteps((address) => this.#queueChanged(0, address));
     yield* this.tasks.table.eachInSteps((address) => this.#taskChanged(0, address));
     yield* this.bundles.table.eachInSteps((address) => this.#indexBundle(address, 1));
@@ -302,6 +302,7 @@ export class QueueTables {
 
   /** Removes a task and its delivery row. Keeps its notes, since it may move to another queue. */
   removeTask(number: number, task: number): void {
+    this.meter.forget(this.queueOf(task), number);
     this.tasks.removeAt(task);
     this.deliveries.remove(number);
   }
@@ -407,11 +408,13 @@ export class QueueTables {
 
   #taskChanged(before: number, after: number): void {
     const number = this.tasks.numberOf(after === 0 ? before : after);
-    const state = this.deliveries.stateAt(this.deliveries.find(number));
+    const delivery = this.deliveries.find(number);
+    const state = this.deliveries.stateAt(delivery);
     if (before !== 0) {
       const queue = this.queueOf(before);
       queue.payloadBytes -= this.tasks.payloadBytes(before);
       this.#leave(queue, state, before, number);
+      if (state === delayed) this.#indexRetry(queue, delivery, "delete");
       if (state === dead) this.deaths.indexRow(this.tasks, before, "delete");
       if (!this.tasks.isPlain(before)) {
         if (this.tasks.hasProfile(before)) this.#profilesCount--;
@@ -427,6 +430,7 @@ export class QueueTables {
       const isPlain = this.tasks.isPlain(after);
       if (!isPlain && this.tasks.isGrouped(after)) queue.groups ??= this.#createGroups(queue);
       this.#enter(queue, state, after, number);
+      if (state === delayed) this.#indexRetry(queue, delivery, "add");
       if (state === dead) this.deaths.indexRow(this.tasks, after, "add");
       if (isPlain) return;
       if (this.tasks.hasProfile(after)) this.#profilesCount++;
@@ -447,7 +451,7 @@ export class QueueTables {
     const expiry = bundles.firstExpiryOf(bundle);
     if (expiry < Infinity)
       this.bundleExpiries[sign > 0 ? "add" : "delete"](expiry, bundles.headOf(bundle));
-    if (!this.#loading) this.activity.touch(queue);
+    if (!this.#loading) this.meter.activity.touch(queue);
     const count = sign * bundles.countOf(bundle);
     queue.counts[waiting] = queue.count(waiting) + count;
     queue.payloadBytes += sign * bundles.payloadBytes(bundle);
@@ -492,14 +496,23 @@ export class QueueTables {
     const to = deliveries.stateAt(after);
     if (from === dead) this.#indexDeath(number, before, "delete");
     if (to === dead) this.#indexDeath(number, after, "add");
-    if (task === 0 || from === to) return;
+    if (task === 0) return;
     const queue = this.queueOf(task);
+    if (from === delayed) this.#indexRetry(queue, before, "delete");
+    if (to === delayed) this.#indexRetry(queue, after, "add");
+    if (from === to) return;
     this.#leave(queue, from, task, number);
     this.#enter(queue, to, task, number);
     if (this.tasks.isPlain(task)) return;
     this.#regroup(queue, task, from, to);
     this.keys.index(task, from, "delete");
     this.keys.index(task, to, "add");
+  }
+
+  #indexRetry(queue: QueueState, delivery: number, change: "add" | "delete"): void {
+    if (!this.deliveries.isRetry(delivery)) return;
+    if (!this.#loading) this.meter.activity.touch(queue);
+    queue.retrying[change](this.deliveries.numberOf(delivery));
   }
 
   #indexDeath(number: number, delivery: number, change: "add" | "delete"): void {
@@ -537,7 +550,7 @@ export class QueueTables {
   #enter(queue: QueueState, state: number, task: number, number: number): void {
     const priority = this.tasks.priorityOf(task);
     if (queue.unblockedCount === 0) queue.offeredSinceMs = this.#moment.timestamp;
-    if (!this.#loading) this.activity.touch(queue);
+    if (!this.#loading) this.meter.activity.touch(queue);
     queue.counts[state] = queue.count(state) + 1;
     if (state !== waiting || !this.#isGrouped(queue, task)) queue.enter(state, priority, number);
     if (state === waiting || state === delayed) {
@@ -551,7 +564,7 @@ export class QueueTables {
 
   #leave(queue: QueueState, state: number, task: number, number: number): void {
     assert(state !== waiting || this.bundles.find(number) === 0, "a head has left its bundle");
-    this.activity.touch(queue);
+    this.meter.activity.touch(queue);
     queue.counts[state] = queue.count(state) - 1;
     if (state === leased) queue.offeredSinceMs = this.#moment.timestamp;
     if (state === leased && (queue.rules.concurrency !== null || this.breakers.count > 0))

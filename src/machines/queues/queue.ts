@@ -3,6 +3,8 @@ import type { Int64 } from "../../protocol/verbs/requests.ts";
 import { CountedMap, type HeapMeter } from "../../state/heap-meter.ts";
 import { NumberSet, type SortedNumbers, numberSetBytes } from "../number-set.ts";
 import type { BundleList } from "./bundle-list.ts";
+import { type Outcomes, outcomesBytes } from "./health/outcomes.ts";
+import type { ReadyTimes } from "./health/ready-times.ts";
 import type { BundledTask } from "./rows/bundle-row.ts";
 import { dead, delayed, leased, waiting } from "./rows/delivery-row.ts";
 import type { Order, OrderedTasks, TaskList } from "./order.ts";
@@ -15,7 +17,7 @@ import { SingleOrder } from "./single-order.ts";
 import type { TaskGroups } from "./task-groups.ts";
 
 /** The objects of a queue and its rules, and its entries in the maps of queues. */
-const queueBytes = 1_200;
+const queueBytes = 1_270;
 
 /** The numbers that a walk of waiting tasks visits. */
 interface Walk {
@@ -45,6 +47,12 @@ export class QueueState {
   offeredSinceMs = 0;
   /** The queue's newest row in activity-ring.ts. */
   activityRow = -1;
+  /** Created with the first figure, and not replicated either. */
+  outcomes: Outcomes | undefined;
+  /** Present while it has entries. */
+  readyTimes: ReadyTimes | undefined;
+  /** The delayed tasks that wait for a retry. */
+  readonly retrying: NumberSet;
   /** The waiting tasks that are in neither a group nor a bundle. */
   order: Order;
   /** The bundled tasks, by priority. No list is empty. */
@@ -60,6 +68,7 @@ export class QueueState {
     this.#heap = heap;
     this.bundles = new CountedMap(heap, 2 * numberSetBytes);
     this.#delayed = new NumberSet(heap);
+    this.retrying = new NumberSet(heap);
     this.#leased = new NumberSet(heap);
     this.#dead = new NumberSet(heap);
     this.#row = row;
@@ -71,9 +80,8 @@ export class QueueState {
 
   /** The memory of the queue without tasks. */
   get emptyBytes(): number {
-    return (
-      queueBytes + 2 * this.name.length + this.order.emptyBytes + (this.groups?.emptyBytes ?? 0)
-    );
+    const optional = (this.groups?.emptyBytes ?? 0) + (this.outcomes ? outcomesBytes : 0);
+    return queueBytes + 2 * this.name.length + this.order.emptyBytes + optional;
   }
 
   get row(): QueueRow {
@@ -117,6 +125,11 @@ export class QueueState {
   /** The tasks that count towards `maxSize`. */
   get size(): number {
     return this.count(waiting) + this.count(delayed) + this.count(leased);
+  }
+
+  /** The work that workers still have to do. Planned tasks are not part of it yet. */
+  get unfinishedCount(): number {
+    return this.count(waiting) + this.count(leased) + this.retrying.size;
   }
 
   /** The number of waiting tasks that are not blocked by an earlier task in their group. */

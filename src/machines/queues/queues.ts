@@ -9,6 +9,7 @@
  */
 import type { Steps } from "../../base/time/steps.ts";
 import type { FoundQueues, QueueSearch } from "../../protocol/overview.ts";
+import type { QueueStats } from "../../protocol/results/queue-results.ts";
 import type { RequestOf, ResponseOf } from "../../protocol/verbs/requests.ts";
 import type { State } from "../../state/state.ts";
 import { isReference } from "../../values/reference.ts";
@@ -18,9 +19,11 @@ import { type OperationReader, operationCodes, type CodeOf, codesOf } from "../o
 import { type Holder, type Owner, type Release, detached, reservationFor } from "../owner.ts";
 import type { Outcome } from "../outcome.ts";
 import type { TableSlots } from "../row-slots.ts";
-import type { ActivityRing } from "./activity-ring.ts";
+import { HealthCheck, healthOfEmpty, isUnattended } from "./health/queue-health.ts";
+import type { QueueMeter } from "./health/queue-meter.ts";
 import { dead, leased, waiting } from "./rows/delivery-row.ts";
 import { handleDeadTasks, registerHook, reportDeaths } from "./operations/dead-tasks.ts";
+import { endDelay, retryTasks } from "./operations/delays.ts";
 import { nextTask } from "./operations/failure-credit.ts";
 import { giveBack, holderDisconnected, leaseEnded, notHandled } from "./operations/give-back.ts";
 import { mayPrefetch, popTasks } from "./operations/pop.ts";
@@ -29,7 +32,7 @@ import { pushBatch, pushTask } from "./operations/push.ts";
 import { alterQueue, createQueue, deleteQueue, pauseQueue } from "./operations/queue-admin.ts";
 import { QueueDashboard } from "./queue-dashboard.ts";
 import { QueueReader, type QueueReadVerb } from "./queue-read.ts";
-import { type QueueRanking, isUnattended, rankQueues } from "./queue-search.ts";
+import { type QueueRanking, rankQueues } from "./queue-search.ts";
 import { queueRowSlots } from "./queue-slots.ts";
 import { type QueueTotals, QueueTables } from "./queue-tables.ts";
 import { reviveFoundTasks, reviveTasks } from "./operations/revive.ts";
@@ -47,7 +50,7 @@ const failedTaskBytes = 140;
 
 export class QueueMachine implements TimedMachine, Holder {
   readonly codes = codesOf("queue");
-  readonly activity: ActivityRing;
+  readonly meter: QueueMeter;
   readonly dashboard: QueueDashboard;
   readonly #moment: Moment;
   readonly #tables: QueueTables;
@@ -56,7 +59,7 @@ export class QueueMachine implements TimedMachine, Holder {
   constructor(state: State, moment: Moment, context: MachineContext) {
     this.#moment = moment;
     this.#tables = new QueueTables(state, moment, context);
-    this.activity = this.#tables.activity;
+    this.meter = this.#tables.meter;
     this.dashboard = new QueueDashboard(this.#tables);
     this.#reader = new QueueReader(this.#tables);
   }
@@ -189,6 +192,13 @@ export class QueueMachine implements TimedMachine, Holder {
     );
   }
 
+  /** Unlike the rest of the statistics, health depends on the replica and on the time. */
+  withHealth(stats: QueueStats, nowMs: number): QueueStats {
+    const queue = this.#tables.named(stats.queue);
+    const health = queue ? new HealthCheck(this.#tables, queue, nowMs).report : healthOfEmpty;
+    return { ...stats, health };
+  }
+
   rank(search: QueueSearch, nowMs: number): QueueRanking {
     return rankQueues(this.#tables, search, nowMs);
   }
@@ -197,7 +207,7 @@ export class QueueMachine implements TimedMachine, Holder {
   describe(names: readonly string[], nowMs: number): FoundQueues["queues"] {
     const queues = names.flatMap((name) => this.#tables.named(name) ?? []);
     return queues.map((queue) => ({
-      ...this.read("queue.stats", { queue: queue.name }),
+      ...this.withHealth(this.read("queue.stats", { queue: queue.name }), nowMs),
       unattended: isUnattended(this.#tables, queue, nowMs),
     }));
   }
@@ -250,6 +260,8 @@ export class QueueMachine implements TimedMachine, Holder {
       case operationCodes.queuePurgeDone:
         if (tables.context.pressure.has("refusesResults")) tables.roomChanged();
         return purgeDone(tables, operation, moment);
+      case operationCodes.queueRetry:
+        return retryTasks(tables, operation, moment);
       case operationCodes.queueOnDead:
         return registerHook(tables, operation, moment);
       case operationCodes.queueReport:
@@ -311,7 +323,7 @@ export class QueueMachine implements TimedMachine, Holder {
     for (; rows < maxRows && tables.leases.first() <= timestamp; rows++)
       giveBack(tables, moment, tables.leases.first(1), leaseEnded);
     for (; rows < maxRows && tables.delays.first() <= timestamp; rows++)
-      this.#endDelay(tables.delays.first(1));
+      endDelay(tables, tables.delays.first(1), tables.delays.first());
     rows += expireTasks(tables, moment, maxRows - rows);
     rows += tables.dedup.deadlines.forget(timestamp, maxRows - rows);
     rows += tables.breakers.handleDue(timestamp, maxRows - rows);
@@ -331,7 +343,8 @@ export class QueueMachine implements TimedMachine, Holder {
   handleWallClockDue(wallMs: number, maxRows: number): number {
     const { wallClockDelays: moments } = this.#tables;
     let rows = 0;
-    for (; rows < maxRows && moments.first() <= wallMs; rows++) this.#endDelay(moments.first(1));
+    for (; rows < maxRows && moments.first() <= wallMs; rows++)
+      endDelay(this.#tables, moments.first(1), this.#moment.timestamp - (wallMs - moments.first()));
     return rows;
   }
 
@@ -366,11 +379,6 @@ export class QueueMachine implements TimedMachine, Holder {
   releaseAll(moment: Moment): void {
     const { leases } = this.#tables;
     while (leases.size > 0) giveBack(this.#tables, moment, leases.first(1), notHandled);
-  }
-
-  #endDelay(number: number): void {
-    const { deliveries } = this.#tables;
-    deliveries.putWaiting(number, deliveries.deliveriesAt(deliveries.find(number)));
   }
 
   #giveBackAll(numbers: readonly number[], release: Release): number {

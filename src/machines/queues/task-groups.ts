@@ -113,6 +113,15 @@ export class TaskGroups {
     return group.first === number ? group.nextAbove(number) : group.first;
   }
 
+  /** Returns the task of its group that a waiting task has to wait for, or 0. */
+  blockerOf(number: number): number {
+    const task = this.#tasks.find(number);
+    const name = task === 0 ? undefined : this.#tasks.groupOf(task);
+    const group = name === undefined ? undefined : must(this.#byName.get(name));
+    const blocker = group === undefined ? number : group.leased || group.first;
+    return blocker === number ? 0 : blocker;
+  }
+
   /** Records a task's state change. Returns whether its group has entered the line. */
   changed(number: number, task: number, from: number, to: number): boolean {
     if (from === to) return false;

@@ -104,7 +104,7 @@ export function deathView(
 export function holderView(
   { deliveries }: QueueTables,
   number: number,
-): Pick<PeekedTask, "holder" | "worker" | "leasedAtMs"> {
+): Pick<PeekedTask, "worker" | "leasedAtMs"> & { readonly holder: string } {
   const delivery = deliveries.find(number);
   const origin = deliveries.leaseOriginAt(delivery);
   return {

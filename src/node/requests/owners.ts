@@ -2,7 +2,13 @@
 import { assert, must } from "../../base/assert.ts";
 import { supports } from "../../base/feature-level.ts";
 import { limits } from "../../base/limits.ts";
-import { type Owner, isDetached, isReclaiming, noIncarnation } from "../../machines/owner.ts";
+import {
+  type Owner,
+  isDetached,
+  isReclaiming,
+  noIncarnation,
+  ownerText,
+} from "../../machines/owner.ts";
 import type { OutcomeSink } from "../../partition/answer.ts";
 import {
   closed,
@@ -20,6 +26,7 @@ export interface ClientFacts {
   readonly via: QueueWorker["via"];
   readonly address?: string | undefined;
   readonly client?: string | undefined;
+  readonly process?: string | undefined;
 }
 
 /** An owner's connection. */
@@ -118,6 +125,13 @@ export class Owners {
   describe({ connection }: Owner): ClientFacts & { readonly sinceMs: number | undefined } {
     const facts = this.#listeners.get(connection)?.describe?.() ?? { via: "detached" };
     return { ...facts, sinceMs: this.#takers.get(connection)?.sinceMs };
+  }
+
+  /** Like {@link describe}, by {@link ownerText}. `undefined` unless it is connected to this node. */
+  describeHolder(text: string): ClientFacts | undefined {
+    const owner = { ...this.#self, connection: Number(text.split(":")[1]) };
+    const isHere = ownerText(owner) === text && this.#listeners.has(owner.connection);
+    return isHere ? this.describe(owner) : undefined;
   }
 
   /** Releases the owner's work in one partition, uncounted. The owner stays usable. */

@@ -357,7 +357,11 @@ export class Requests {
       for (const route of this.#node.routes) route.submit(operation, everywhere, 0, requestId);
       return undefined;
     }
-    if (asked.verb === "queue.purge" || asked.verb === "queue.revive") {
+    if (
+      asked.verb === "queue.purge" ||
+      asked.verb === "queue.revive" ||
+      asked.verb === "queue.retry"
+    ) {
       const route = this.routeOf(operation.slot);
       new Sweep({ asked: checked(asked), route, clock: this.#node.clock, sink, tag }).begin(
         operation,

@@ -1,7 +1,7 @@
 /**
- * Purges or revives tasks. Each operation handles a bounded number of rows, so that it does not
- * delay other operations. A sweep repeats the operation until no row is left, and responds with the
- * total.
+ * Purges, revives or retries tasks. Each operation handles a bounded number of rows, so that it
+ * does not delay other operations. A sweep repeats the operation until no row is left, and responds
+ * with the total.
  *
  * Each operation gets an id derived from the request id, if any, and covers only rows that existed
  * at the first operation. A retry therefore finishes the work, returns the same total, and touches
@@ -14,6 +14,7 @@ import type { Operation } from "../../machines/operation.ts";
 import { type Outcome, errorOutcome, outcomeOf } from "../../machines/outcome.ts";
 import {
   purgeOperation,
+  retryOperation,
   reviveOperation,
   reviveFoundOperation,
 } from "../../machines/queues/queue-operation.ts";
@@ -24,7 +25,7 @@ import type { AnswerOf } from "../routing/queries.ts";
 import type { PartitionRoute } from "../routing/route.ts";
 
 interface SweepParts {
-  readonly asked: Extract<AnyRequest, { verb: "queue.purge" | "queue.revive" }>;
+  readonly asked: Extract<AnyRequest, { verb: "queue.purge" | "queue.revive" | "queue.retry" }>;
   readonly route: PartitionRoute;
   readonly clock: Clock;
   readonly sink: OutcomeSink;
@@ -68,6 +69,8 @@ export class Sweep implements OutcomeSink {
     if (this.#upTo === 0) this.#upTo = outcome.number ?? route.number;
     if (asked.verb === "queue.purge")
       return this.#submit(purgeOperation(asked.request, this.#upTo, this.#next), this.#nextId());
+    if (asked.verb === "queue.retry")
+      return this.#submit(retryOperation(asked.request, this.#upTo, this.#next), this.#nextId());
     const { match } = asked.request;
     if (match === undefined)
       return this.#submit(reviveOperation(asked.request, this.#upTo, this.#next), this.#nextId());

@@ -35,11 +35,18 @@ export const statusQueries = {
     kinds: kindsIn(partition, nowMs),
     workflows: workflowsIn(partition, nowMs),
     failing: failingIn(partition),
-    queues: withQueues ? queuesIn(partition) : [],
+    queues: withQueues ? queuesIn(partition, nowMs) : [],
   }),
 
   "queues.rank": ({ stack }: Partition, input: { search: QueueSearch; nowMs: number }) =>
     stack.queues.rank(input.search, input.nowMs),
+
+  /** Has its own name, because an older host does not know the filters and sorts by health. */
+  "queues.rankByHealth": ({ stack }: Partition, input: { search: QueueSearch; nowMs: number }) =>
+    stack.queues.rank(input.search, input.nowMs),
+
+  "tasks.running": ({ stack }: Partition, input: { count: number; nowMs: number }) =>
+    stack.queues.dashboard.running(input),
 
   "queues.describe": ({ stack }: Partition, input: { names: readonly string[]; nowMs: number }) =>
     stack.queues.describe(input.names, input.nowMs),
@@ -111,6 +118,7 @@ export function firstSchedules(all: FailingSchedules["first"]): FailingSchedules
   return all.toSorted(([a], [b]) => (a < b ? -1 : 1)).slice(0, limits.schedulesShownMaxCount);
 }
 
-export function queuesIn({ stack }: Partition): readonly QueueStats[] {
-  return stack.queues.read("queue.list", { count: limits.queuesShownMaxCount }).queues;
+function queuesIn({ stack: { queues } }: Partition, nowMs: number): readonly QueueStats[] {
+  const first = queues.read("queue.list", { count: limits.queuesShownMaxCount }).queues;
+  return first.map((stats) => queues.withHealth(stats, nowMs));
 }

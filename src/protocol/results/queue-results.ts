@@ -76,6 +76,64 @@ export type QueueStats = {
   readonly onDead?: boolean;
   /** How many of the newest events are kept, if the queue sets a limit. */
   readonly maxEvents?: number;
+  /** Whether the queue is late, failing or slow. Absent if its node runs a version before 0.8.0. */
+  readonly health?: QueueHealth;
+};
+
+/** Figures from a node's memory. After a restart they may understate. */
+export type QueueHealth = {
+  /** How long the oldest ready task has waited since it was due; 0 if there is none. */
+  readonly oldestWaitMs: number;
+  /** The number of delayed tasks that wait for a retry. */
+  readonly retrying: number;
+  /** The number of other delayed tasks. */
+  readonly planned: number;
+  /** The pushed tasks, and the done, failed and dead deliveries, of the last five minutes. */
+  readonly recent: {
+    readonly added: number;
+    readonly done: number;
+    readonly failed: number;
+    readonly dead: number;
+  };
+  /** The time from due to delivered, in the last five minutes. */
+  readonly wait?: Percentiles;
+  /** The time from delivered to done or failed, in the last five minutes. */
+  readonly run?: Percentiles;
+  /** The most common recent error. */
+  readonly error?: QueueError;
+  /** The leased task that has been held longest, and the name of its worker. */
+  readonly longest?: { readonly task: number; readonly runMs: number; readonly worker?: string };
+  /** The time to drain at the recent rates; 0 without a backlog, and absent if it does not shrink. */
+  readonly drainMs?: number;
+  /** True if the backlog keeps growing. */
+  readonly growing?: boolean;
+  /** True if most deliveries fail. */
+  readonly failing?: boolean;
+  /**
+   * Present if tasks are late and the queue does not catch up. It names the likely cause: no worker,
+   * a hung handler, failures, the queue's own rate or concurrency, or too few workers.
+   */
+  readonly late?: "unattended" | "hung" | "failures" | "limit" | "backlog";
+  /** With `late`: the task that holds up its group, if only that group is late. */
+  readonly blockedBy?: number;
+};
+
+/** The median and the 95th percentile of some durations. */
+export type Percentiles = {
+  /** Half of the durations are at most this long. */
+  readonly p50Ms: number;
+  /** 95 % of the durations are at most this long. */
+  readonly p95Ms: number;
+};
+
+/** The newest occurrence of an error. */
+export type QueueError = {
+  /** Why the delivery failed; at most 200 bytes. */
+  readonly reason: string;
+  /** The task that failed. */
+  readonly task: number;
+  /** When it failed, in ms since 1970. */
+  readonly atMs: number;
 };
 
 /** The settings in a queue's definition, named as in {@link QueueStats}; absent = the default. */

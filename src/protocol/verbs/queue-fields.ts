@@ -205,6 +205,42 @@ export const counts = {
   dead: count("number of dead tasks"),
 };
 
+const percentiles = { p50Ms: count("median, in ms"), p95Ms: count("95th percentile, in ms") };
+const recentText = `in the last ${limits.recentPeriodMs / 60_000} minutes`;
+
+export const running = {
+  task,
+  runMs: count("how long it has been leased, in ms"),
+  worker: text("the name of the subscription that took it").optional(),
+};
+
+const health = {
+  oldestWaitMs: count("how long the oldest ready task has waited since it was due, in ms"),
+  retrying: count("number of delayed tasks that wait for a retry"),
+  planned: count("number of other delayed tasks"),
+  recent: object({
+    added: count(`tasks pushed ${recentText}`),
+    done: count("deliveries that succeeded in that time"),
+    failed: count("deliveries that failed in that time"),
+    dead: count("tasks that died in that time"),
+  }),
+  wait: object(percentiles, `time from due to delivered, ${recentText}`).optional(),
+  run: object(percentiles, `time from delivered to done or failed, ${recentText}`).optional(),
+  error: object(
+    { reason, task, atMs: moment("when it failed") },
+    "the newest occurrence of the most common recent error",
+  ).optional(),
+  longest: object(running, "the leased task that has been held longest").optional(),
+  drainMs: count("time to drain at the recent rates, in ms; absent if not shrinking").optional(),
+  growing: flag("true if the backlog keeps growing").optional(),
+  failing: flag("true if most deliveries fail").optional(),
+  late: choice(
+    ["unattended", "hung", "failures", "limit", "backlog"],
+    "the likely cause, if tasks are late and the queue does not catch up",
+  ).optional(),
+  blockedBy: task.with({ help: "with late: the task that holds up its group" }).optional(),
+};
+
 export const stats = {
   queue,
   implementation,
@@ -239,6 +275,7 @@ export const stats = {
   keepDeadCount: keepDeadCount.optional(),
   onDead: onDead.optional(),
   maxEvents: maxEvents.optional(),
+  health: object(health, "whether the queue is late, failing or slow").optional(),
 };
 
 const backoffMs = duration("delay after the first failure; it doubles with each further one", {

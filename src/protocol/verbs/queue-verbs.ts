@@ -533,4 +533,13 @@ export const queueVerbs = defineVerbs(common, {
     response: { count: count("number of tasks revived") },
     errors: ["NOQUEUE", "EXISTS"],
   },
+  "queue.retry": {
+    kind: "admin",
+    traits: { partition: "queue", effect: "drains", waits: false, traced: false, level: 5 },
+    since: "0.8.0",
+    help: "Make all tasks that wait for a retry due now. Planned tasks keep their times.",
+    request: { queue },
+    response: { count: count("number of tasks made due") },
+    errors: ["NOQUEUE", "NOTSUPPORTED"],
+  },
 });

@@ -13,10 +13,19 @@ export interface Sample {
   readonly value: number;
 }
 
+export interface LabelledHistogram {
+  readonly labels: Labels;
+  readonly histogram: Histogram;
+}
+
 export interface Metric {
   readonly name: string;
   readonly help: string;
-  readonly read: () => number | readonly Sample[] | Histogram;
+  readonly read: () =>
+    | number
+    | readonly Sample[]
+    | Histogram
+    | { readonly histograms: readonly LabelledHistogram[] };
 }
 
 /** Names follow Prometheus' conventions: base units, and `_total` makes a counter. */
@@ -76,22 +85,26 @@ export type MetricsRegistry = Pick<Registry, "contentType" | "metrics">;
 function scraped(name: string, value: ReturnType<Metric["read"]>): object {
   const type = name.endsWith("_total") ? "counter" : "gauge";
   if (typeof value === "number") return { type, values: [{ labels: {}, value }] };
-  if ("bounds" in value) return { type: "histogram", values: bucketsOf(name, value) };
+  if ("bounds" in value)
+    return { type: "histogram", values: bucketsOf(name, { labels: {}, histogram: value }) };
+  if ("histograms" in value)
+    return { type: "histogram", values: value.histograms.flatMap((each) => bucketsOf(name, each)) };
   // Prometheus rejects two samples with the same labels.
   const distinct = new Map(value.map((sample) => [JSON.stringify(sample.labels), sample]));
   return { type, values: [...distinct.values()] };
 }
 
-function bucketsOf(name: string, { bounds, counts, count, sum }: Histogram): readonly object[] {
+function bucketsOf(name: string, { labels, histogram }: LabelledHistogram): readonly object[] {
+  const { bounds, counts, count, sum } = histogram;
   let below = 0;
   const buckets = bounds.map((bound, i) => {
     below += must(counts[i]);
-    return { metricName: `${name}_bucket`, labels: { le: bound }, value: below };
+    return { metricName: `${name}_bucket`, labels: { ...labels, le: bound }, value: below };
   });
   return [
     ...buckets,
-    { metricName: `${name}_bucket`, labels: { le: "+Inf" }, value: count },
-    { metricName: `${name}_sum`, labels: {}, value: sum },
-    { metricName: `${name}_count`, labels: {}, value: count },
+    { metricName: `${name}_bucket`, labels: { ...labels, le: "+Inf" }, value: count },
+    { metricName: `${name}_sum`, labels, value: sum },
+    { metricName: `${name}_count`, labels, value: count },
   ];
 }

@@ -1,14 +1,11 @@
 /** Metrics of the node, its log and its own replicas. Each scrape reads them from their source. */
 import { must } from "../../base/assert.ts";
 import { Histogram } from "../../base/histogram.ts";
-import { limits } from "../../base/limits.ts";
 import type { KnownNode } from "../../cluster/cluster-view.ts";
 import { totalsOf } from "../../cluster/partition-totals.ts";
-import { taskStates } from "../../machines/queues/rows/delivery-row.ts";
 import type { Node } from "../../node/node.ts";
-import { queuesIn } from "../../node/routing/status-queries.ts";
 import type { Partition } from "../../partition/partition.ts";
-import { firstQueues, summedTotals } from "../status/cluster-status.ts";
+import { summedTotals } from "../status/cluster-status.ts";
 import { databaseStatus } from "../status/database-status.ts";
 import { readinessError } from "../../node/readiness.ts";
 import { kindStatuses } from "../status/backlog.ts";
@@ -19,6 +16,7 @@ import { documentMetrics } from "./document-metrics.ts";
 import { type Metric, metric, metricsOfEach, samplesBy } from "./metrics-registry.ts";
 import { placementMetrics } from "./placement-metrics.ts";
 import { postgresMetrics } from "./postgres-metrics.ts";
+import { queueMetrics } from "./queue-metrics.ts";
 import { type MetricsSources, sum, surfaceMetrics } from "./surface-metrics.ts";
 import { valueMetrics } from "./value-metrics.ts";
 import { workflowMetrics } from "./workflow-metrics.ts";
@@ -205,7 +203,6 @@ function partitionMetrics(node: Node): readonly Metric[] {
 function machineMetrics(node: Node): readonly Metric[] {
   const total = (read: (partition: Partition) => number): number => sum(node.replicas.map(read));
   const totals = () => summedTotals(node.replicas.map(totalsOf));
-  const queues = () => firstQueues(node.replicas.flatMap(queuesIn));
   return [
     metric("truba_records", "Number of records.", () => total(({ stack }) => stack.records.count)),
     metric("truba_once_outcomes", "Outcomes stored to deduplicate requests by id.", () =>
@@ -227,26 +224,7 @@ function machineMetrics(node: Node): readonly Metric[] {
       "Dead tasks in dead-letter queues. `truba_tasks` counts them as waiting.",
       () => total(({ stack }) => stack.queues.dashboard.deadLettersCount),
     ),
-    metric(
-      "truba_queue_tasks",
-      `Tasks by queue and state, for the first ${limits.queuesShownMaxCount} queues by name.`,
-      () =>
-        queues().flatMap((stats) =>
-          taskStates.map((state) => ({
-            labels: { queue: stats.queue, state },
-            value: stats[state],
-          })),
-        ),
-    ),
-    metric(
-      "truba_queue_payload_bytes",
-      `Total task payload size by queue, for the first ${limits.queuesShownMaxCount} queues by name.`,
-      () =>
-        queues().map(({ queue, payloadBytes }) => ({
-          labels: { queue },
-          value: payloadBytes,
-        })),
-    ),
+    ...queueMetrics(node),
     metric("truba_sessions", "Sessions, by state.", () => samplesBy("state", totals().sessions)),
     metric("truba_schedules_failing", "Schedules whose last attempt to fire failed.", () =>
       total(({ stack }) => stack.schedules.table.failing.size),
@@ -329,7 +307,9 @@ function handlerMetrics({ deliveries }: ServerContext): readonly Metric[] {
     ({ source, name }) => ({ source, name }),
   );
   return [
-    each("up", "0 while a handler is paused, or its queue is missing.", ({ up }) => Number(up)),
+    each("up", "0 while a handler is slowed or paused, or its queue is missing.", ({ up }) =>
+      Number(up),
+    ),
     each("requests_total", "Requests to a handler.", ({ requests }) => requests),
     each(
       "request_seconds_total",

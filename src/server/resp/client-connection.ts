@@ -53,6 +53,7 @@ export abstract class ClientConnection implements Reader, ListedClient {
   readonly connectedMs: number;
   readonly admission: Admission;
   name = "";
+  process = "";
   libraryName = "";
   libraryVersion = "";
   lastCommand = "";

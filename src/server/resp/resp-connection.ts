@@ -46,6 +46,7 @@ export class RespConnection extends ClientConnection implements RespClient {
         // The client of a Unix socket has no address.
         address: this.remote.port === 0 ? undefined : addressText(this.remote),
         client: this.name,
+        process: this.process,
       }),
       notice: (notice) => {
         if (this.getsNotices && this.reply.resp3) this.subscriptions.notify(notice);

@@ -159,6 +159,7 @@ function logCommand(
     // A sweep submits its operations one after another, so a later write could pass some of them.
     const isSweep =
       verb === "queue.purge" ||
+      verb === "queue.retry" ||
       verb === "workflow.delete" ||
       (verb === "queue.revive" && request["task"] === undefined);
     return {

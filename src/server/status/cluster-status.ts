@@ -79,8 +79,8 @@ export function summedTotals(parts: readonly PartitionTotals[]): PartitionTotals
   };
 }
 
-/** The queues that status and metrics show individually. */
-export function firstQueues(all: readonly QueueStats[]): readonly QueueStats[] {
+/** The queues that a status shows individually. */
+function firstQueues(all: readonly QueueStats[]): readonly QueueStats[] {
   return all.toSorted((a, b) => (a.queue < b.queue ? -1 : 1)).slice(0, limits.queuesShownMaxCount);
 }
 

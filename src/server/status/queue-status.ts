@@ -1,4 +1,4 @@
-/** One queue's activity and workers, from any node and without a majority. */
+/** A queue's activity and workers, and all running tasks, from any node and without a majority. */
 import { supports } from "../../base/feature-level.ts";
 import { limits } from "../../base/limits.ts";
 import { present } from "../../base/present.ts";
@@ -9,7 +9,13 @@ import { errorOf } from "../../machines/outcome.ts";
 import { defaultName, noQueue } from "../../machines/queues/operations/queue-admin.ts";
 import type { PartitionRoute, QueryOptions } from "../../node/routing/route.ts";
 import { slotOfName } from "../../slots/slots.ts";
-import type { QueueActivity, QueueWorker, QueueWorkers } from "../../protocol/overview.ts";
+import type {
+  QueueActivity,
+  QueueWorker,
+  QueueWorkers,
+  RunningTask,
+  RunningTasks,
+} from "../../protocol/overview.ts";
 import { askPartitions } from "./cluster-status.ts";
 import type { ServerContext } from "../server-context.ts";
 
@@ -40,7 +46,7 @@ export async function workersOfQueue(
 ): Promise<QueueWorkers> {
   const { node } = context;
   node.workers.want(queue);
-  if (wait) await waitForReports(context, queue);
+  if (wait) await waitForReports(context, [queue]);
   const holders = await askQueue(context, queue, { leased: 0, byOwner: {} }, (route, options) =>
     route.query("queue.holders", queue, options),
   );
@@ -64,12 +70,58 @@ export async function workersOfQueue(
   return { workers, unlistedCount, ...present({ otherHeld }), unreportedNodes };
 }
 
-async function waitForReports({ node, clock }: ServerContext, queue: string): Promise<void> {
+export async function runningTasksOf(
+  context: ServerContext,
+  { count = 100, wait = true }: { readonly count?: number; readonly wait?: boolean },
+): Promise<RunningTasks> {
+  const { node } = context;
+  const input = { count, nowMs: node.requests.logTimeMs };
+  const parts = await askPartitions(context, node.routes, (route, options) =>
+    route.query("tasks.running", input, options),
+  );
+  const all = parts.flatMap(({ tasks }) => tasks);
+  const tasks = all.sort((a, b) => b.runMs - a.runMs).slice(0, count);
+  const { owners } = node.requests;
+  const holderOf = ({ queue, holder }: RunningTask) => {
+    const own = owners.describeHolder(holder);
+    for (const known of node.cluster.nodes()) {
+      const others = reportedBy(known, queue)?.workers;
+      const found = known.isSelf ? own : others?.find(({ owner }) => owner === holder);
+      if (found === undefined) continue;
+      const { via, address, client, process: label } = found;
+      return {
+        node: known.name,
+        via,
+        ...present({ address, client: client || undefined, process: label || undefined }),
+      };
+    }
+    return undefined;
+  };
+  const remote = tasks.filter(
+    ({ holder }) => holder.includes(":") && !owners.describeHolder(holder),
+  );
+  const queues = [...new Set(remote.map(({ queue }) => queue))].slice(
+    0,
+    limits.workerReportsMaxCount,
+  );
+  for (const queue of queues) node.workers.want(queue);
+  if (wait) await waitForReports(context, queues);
+  return {
+    total: parts.reduce((sum, { total }) => sum + total, 0),
+    tasks: tasks.map((task) => ({ ...task, ...holderOf(task) })),
+    ...(parts.length < node.routes.length && { incomplete: true }),
+  };
+}
+
+async function waitForReports(
+  { node, clock }: ServerContext,
+  queues: readonly string[],
+): Promise<void> {
   const isAwaited = (known: KnownNode): boolean =>
     !known.isSelf &&
     known.isUp &&
     supports(known.maxLevel, "workerLists") &&
-    !reportedBy(known, queue);
+    queues.some((queue) => !reportedBy(known, queue));
   const endMs = clock.monotonicMs() + limits.workerReportsWaitMaxMs;
   while (node.cluster.nodes().some(isAwaited) && clock.monotonicMs() < endMs)
     await delay(clock, checkEveryMs);

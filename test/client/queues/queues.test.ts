@@ -1,6 +1,7 @@
 /** The library's queue guarantees, in process, over RESP and over HTTP. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
+import { without } from "../../../src/base/present.ts";
 import { withLimits } from "../../../simulator/cluster/small-limits.ts";
 import { setTimeout as sleep } from "node:timers/promises";
 import { z } from "zod";
@@ -204,7 +205,7 @@ for (const way of ways) {
       const jobs = here.db.queue(queue("altered", { lease: "10m", maxPayload: 100 }));
       assert.equal(await jobs.create({ alter: true }), true);
       await jobs.push("kept");
-      const defined = await jobs.stats();
+      const defined = without(await jobs.stats(), "health");
       await here.db.queue(queue("altered", limited)).create({ alter: true });
       assert.equal(await jobs.create(), false, "without alter it stays as it is");
       const { leaseMs, concurrency, rate, ratePeriodMs, keepMs } = await jobs.stats();
@@ -213,7 +214,7 @@ for (const way of ways) {
         [60_000, 2, 3, 4_000, 5_000],
       );
       assert.equal(await jobs.create({ alter: true }), false);
-      assert.deepEqual(await jobs.stats(), defined);
+      assert.deepEqual(without(await jobs.stats(), "health"), defined);
     });
 
     test("a task that fails the schema can be peeked and popped; only reading its value throws", async () => {

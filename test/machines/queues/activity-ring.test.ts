@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";
 import { limits } from "../../../src/base/limits.ts";
-import { ActivityRing } from "../../../src/machines/queues/activity-ring.ts";
+import { ActivityRing } from "../../../src/machines/queues/health/activity-ring.ts";
 import { defaultRules } from "../../../src/machines/queues/rows/queue-rules.ts";
 import { QueueState } from "../../../src/machines/queues/queue.ts";
 import { HeapMeter } from "../../../src/state/heap-meter.ts";
@@ -38,7 +38,7 @@ suite("the ring of queue activity", () => {
   test("a full ring reports only the intervals that it has whole", () => {
     assert.deepEqual(record({ queuesCount: 1_000, intervalsCount: 100 }), {
       added: range(35, 100),
-      bytes: 24 * limits.queueActivityMaxRows,
+      bytes: 56 * limits.queueActivityMaxRows,
     });
   });
 });

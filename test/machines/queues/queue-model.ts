@@ -198,6 +198,8 @@ export class QueueModel {
         return this.#purge(asked.request);
       case "queue.revive":
         return this.#revive(asked.request);
+      case "queue.retry":
+        return this.#retry(asked.request.queue);
       case "queue.cancel":
         return this.#cancel(asked.request);
       case "queue.move":
@@ -514,6 +516,14 @@ export class QueueModel {
       this.#recall(name);
     }
     return { kind: "count", count: gone.length };
+  }
+
+  #retry(name: string): Outcome {
+    if (this.#named(name) === undefined)
+      return name === "default" ? { kind: "count", count: 0 } : error("NOQUEUE");
+    const retrying = this.tasksOf(name, "delayed").filter(({ deliveries }) => deliveries > 0);
+    for (const task of retrying) Object.assign(task, { state: "waiting", due: 0 });
+    return { kind: "count", count: retrying.length };
   }
 
   #revive({ queue: name, task: one, key, keepDeliveries }: RequestOf<"queue.revive">): Outcome {

@@ -100,6 +100,30 @@ function compareReads(replica: QueueReplica, model: QueueModel): void {
   assert.deepEqual(queues.totals, totals);
 }
 
+/** The earliest time at which each task can have become ready, going by the ends of batches. */
+function readyTimesOf({ content, timestamp }: QueueModel, before: ReadonlyMap<string, number>) {
+  const times = new Map<string, number>();
+  for (const { queue, number, state, due } of content.tasks) {
+    const key = `${queue} ${number}`;
+    if (state === "waiting") times.set(key, Math.min(before.get(key) ?? Infinity, timestamp));
+    else if (state === "delayed") times.set(key, due || timestamp);
+  }
+  return times;
+}
+
+function compareHealth({ queues }: QueueReplica, model: QueueModel, times: Map<string, number>) {
+  const nowMs = model.timestamp + 1;
+  for (const { name } of model.content.queues) {
+    const { oldestWaitMs, retrying } = must(queues.describe([name], nowMs)[0]?.health);
+    const readyAtMs = model
+      .tasksOf(name, "waiting")
+      .map(({ queue, number }) => must(times.get(`${queue} ${number}`)));
+    assert.ok(oldestWaitMs <= nowMs - Math.min(nowMs, ...readyAtMs), `the wait in ${name}`);
+    assert.equal(oldestWaitMs > 0, readyAtMs.length > 0);
+    assert.equal(retrying, model.tasksOf(name, "delayed").filter((it) => it.deliveries > 0).length);
+  }
+}
+
 /** The same hooks can start. */
 function compareHooks({ queues }: QueueReplica, model: QueueModel): void {
   for (const { name: queue } of model.content.queues) {
@@ -162,6 +186,7 @@ async function checkRandomHistory(
   }[] = [];
   let atCheckpoint = { ...steady.moment };
   let timestamp = start;
+  let readyTimes = new Map<string, number>();
 
   const first: readonly Step[] = [callers.create("jobs"), callers.create("mail")];
   const nextSteps = (): readonly Step[] => {
@@ -190,12 +215,14 @@ async function checkRandomHistory(
     assert.deepEqual(recalls, model.content.recalls, "recalls");
     if (model.isUpgraded) compareHooks(other, model);
     if (usesKeys) checkKeys(other, model);
+    readyTimes = readyTimesOf(model, readyTimes);
+    for (const replica of [steady, other]) compareHealth(replica, model, readyTimes);
   };
 
   const restart = (): void => {
     other = new QueueReplica(draws.seed + 1_000 * ++restarts);
-    other.load(runs);
     Object.assign(other.moment, atCheckpoint);
+    other.load(runs);
     for (const { timestamp: at, steps, text } of behind)
       assert.equal(textOf(other.apply(at, steps)), text, "outcomes applied again");
   };

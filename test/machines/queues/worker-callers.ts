@@ -208,6 +208,7 @@ export class WorkerCallers {
     const to = queue === "jobs" ? draws.pick([queue, deadLetter]) : queue;
     return draws.pick([
       ask("queue.ondead", { queue }),
+      ask("queue.retry", { queue }),
       ask("queue.purge", { queue }),
       ask(draws.oneIn(4) ? "queue.pause" : "queue.resume", { queue }),
       ask(draws.pick(["queue.cancel", "queue.revive"] as const), { queue, task }),

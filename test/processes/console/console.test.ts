@@ -217,8 +217,8 @@ suite("the console", { skip: notBuilt || noChromium }, () => {
     await using server = await ServerProcess.start({ http: anyPort, settings });
     await fetch(`${server.url}/v1/queues/default/tasks`, { method: "POST", body: "x" });
     await using ui = await ConsolePage.open(browser, server.url);
-    await ui.link(/^The handler of default is paused: .*429/).click();
-    await ui.sees(/The handler is paused: .*429/);
+    await ui.link(/^The handler of default is slowed or paused: .*429/).click();
+    await ui.sees(/The handler is slowed or paused: .*429/);
   });
 
   test("the console can be operated by keyboard alone", async () => {

@@ -10,17 +10,21 @@ import type {
 } from "../../../protocol/cluster-status.ts";
 import type { ClusterMemberStatus, Heartbeat } from "../../../protocol/heartbeat.ts";
 import type { ArchiveStatus, HandlerStatus, InboxStatus } from "../../../protocol/node-status.ts";
+import type { WorkStatus } from "../../../protocol/overview.ts";
 import { newerWorkerAdvice } from "../../../protocol/workflow-names.ts";
 import { downVotersWarning } from "../../../server/status/voter-warnings.ts";
 import { cellText, counted, numberColumns, pairsText, tableText } from "../../output.ts";
 import type { Local } from "./status-info.ts";
 import { movePairs, placementText, shareCells, shareColumns } from "./status-placement.ts";
+import { troublePairs, workTables } from "./status-work.ts";
 
 interface Status {
   readonly address: string;
   readonly local: Local;
   /** Nodes before version 0.5.0 do not send it. */
   readonly cluster: ClusterStatus | undefined;
+  /** Nodes before version 0.8.0 do not send it. */
+  readonly work: WorkStatus | undefined;
   readonly totals: { readonly records: number; readonly operations: number };
   readonly heartbeat: Heartbeat;
   readonly nodes: readonly ClusterMemberStatus[];
@@ -33,7 +37,7 @@ interface Status {
 type Row = readonly [label: string, text: string | undefined];
 
 export function statusText(status: Status): string {
-  const { address, local, cluster, totals, heartbeat, nodes, replicasCount } = status;
+  const { address, local, cluster, totals, heartbeat, nodes, replicasCount, work } = status;
   const placement = cluster?.placement;
   const incomplete = cluster?.incomplete === true ? " (incomplete)" : "";
   const rows: Row[] = [
@@ -57,10 +61,12 @@ export function statusText(status: Status): string {
     ["Max memory", memoryLimitText(local.memoryLimit)],
     ...(cluster ? backlogRows(cluster) : []),
     ...local.handlers.flatMap(handlerRows),
+    ...(work ? troublePairs(work) : []),
     ...noticeRows(status),
   ];
   const pairs = rows.filter((row): row is [string, string] => row[1] !== undefined);
-  return pairsText(pairs) + (nodes.length > 1 ? `\n${nodesText(nodes, placement)}` : "");
+  const members = nodes.length > 1 ? [nodesText(nodes, placement)] : [];
+  return [pairsText(pairs), ...(work ? workTables(work) : []), ...members].join("\n");
 }
 
 function logRows(local: Local): Row[] {

@@ -2,6 +2,7 @@
 import { itemsIn, responseIn } from "../../../client/resp/resp-responses.ts";
 import type { ClusterMemberStatus, Heartbeat } from "../../../protocol/heartbeat.ts";
 import type { StatusReply } from "../../../protocol/node-status.ts";
+import type { WorkStatus } from "../../../protocol/overview.ts";
 import { RespError, type RespReply } from "../../../protocol/resp/resp-reply.ts";
 import { CommandFailure } from "../../command-failure.ts";
 import type { NodeFlags } from "../../connection-flags.ts";
@@ -19,6 +20,7 @@ interface NodeReport {
   /** The partitions that have a replica on this node. */
   readonly partitions: readonly PartitionStatus[];
   readonly cluster: StatusReply | undefined;
+  readonly work: WorkStatus | undefined;
 }
 
 interface PartitionStatus {
@@ -38,18 +40,17 @@ export async function runStatus(options: NodeFlags): Promise<void> {
 
 async function readReport(options: NodeFlags): Promise<NodeReport> {
   const { address } = options;
-  // Version 0.3.0 knows only the first three commands, and 0.4.0 the first four.
-  const [info = null, heartbeat = null, digests = null, nodes, members, status] = await askNode(
-    options,
-    [
+  // Version 0.3.0 knows only the first three commands, 0.4.0 four, and 0.7.0 six.
+  const [info = null, heartbeat = null, digests = null, nodes, members, status, work] =
+    await askNode(options, [
       ["INFO"],
       ["HEARTBEAT"],
       ["TRUBA.DIGEST"],
       ["TRUBA.NODES"],
       ["TRUBA.MEMBERS"],
       ["TRUBA.STATUS"],
-    ],
-  );
+      ["TRUBA.WORK"],
+    ]);
   const error = [info, heartbeat, digests].find((reply) => reply instanceof RespError);
   if (error !== undefined)
     throw new CommandFailure(`the node at ${address} replied with ${error.code} ${error.text}`);
@@ -60,6 +61,7 @@ async function readReport(options: NodeFlags): Promise<NodeReport> {
     nodes: itemsIn([members, nodes].find(Array.isArray) ?? []) as ClusterMemberStatus[],
     partitions: partitionsOf(digests),
     cluster: status instanceof Map ? (responseIn(status) as StatusReply) : undefined,
+    work: work instanceof Map ? (responseIn(work) as WorkStatus) : undefined,
   };
 }
 

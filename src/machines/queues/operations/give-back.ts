@@ -105,8 +105,10 @@ export function giveBack(
   const maxDeliveries = maxDeliveriesOf(tables, queue, number);
   if (!given.uncounted) {
     tables.context.work.tasks.failed++;
-    tables.activity.count(queue, "failed");
-  }
+    const leasedAtMs = tables.deliveries.leasedAt(tables.deliveries.find(number));
+    const why = given.reason ?? asked.cause ?? noReason;
+    tables.meter.failed(queue, { task: number, reason: why, leasedAtMs });
+  } else if (given.delayMs === 0) tables.meter.returned(queue);
   const delayMs = spendCredit(tables, moment, { queue, number }, asked);
   const options = delayMs === undefined ? asked : { ...notHandled, delayMs };
   const deliveries = options.uncounted ? Math.max(0, counted - 1) : counted;
@@ -136,6 +138,7 @@ export function giveBack(
     wasPurged(queue, number, lease) &&
     supports(tables.context.level(), "purgedLosses");
   if (dies) {
+    tables.meter.count(queue, "dead");
     tables.notes.setLosses(number, noLosses);
     const why = unseenCause(options);
     if (why !== undefined)
@@ -156,7 +159,10 @@ export function giveBack(
     endTask(tables, moment, number, replaced);
   else if (options.delayMs > 0)
     tables.deliveries.putDelayed(number, deliveries, moment.timestamp + options.delayMs);
-  else tables.deliveries.putWaiting(number, deliveries);
+  else {
+    tables.meter.ready(queue, number);
+    tables.deliveries.putWaiting(number, deliveries);
+  }
 }
 
 /** Updates the task's losses, and returns what `maxLosses` makes of this end of its delivery. */
@@ -258,4 +264,5 @@ function deadLetterTask(
     },
     payload,
   );
+  tables.meter.ready(target, number);
 }

@@ -7,7 +7,7 @@ import type { Moment } from "../../machine.ts";
 import type { OperationReader } from "../../operation.ts";
 import { type ErrorOutcome, type QueueOutcome, errorOutcome } from "../../outcome.ts";
 import { takeOut } from "./bundling.ts";
-import { dead, delayed, leased, taskStates } from "../rows/delivery-row.ts";
+import { dead, delayed, leased, taskStates, waiting } from "../rows/delivery-row.ts";
 import { noLosses } from "../rows/note-rows.ts";
 import { readInt64 } from "../rows/int64.ts";
 import { dropCopy } from "./dead-tasks.ts";
@@ -103,6 +103,8 @@ export function moveTask(
   const byWall = deliveries.isWallClockDelay(delivery);
   const isBlocked = deliveries.isBlocked(delivery);
   const payload = ownedValue(tasks.payload(task));
+  const keepsWaiting = stays && state === waiting;
+  const readyAtMs = keepsWaiting ? tables.meter.readyAtMs(to, number, row.pushedAtMs) : undefined;
   if (!stays) announceEnd(tables, moment, number, task, { type: "moved", detail: to.nameBytes });
   dropCopy(tables, to, number);
   if (!stays) tables.notes.setLosses(number, noLosses);
@@ -115,6 +117,8 @@ export function moveTask(
   else deliveries.putDelayed(number, count, dueAtMs);
   if (stays && isBlocked) deliveries.block(number);
   tasks.put({ ...row, queue: to.number, priority, origin }, payload);
+  if (deliveries.stateAt(deliveries.find(number)) === waiting)
+    tables.meter.ready(to, number, readyAtMs);
   return { kind: "queue", changed: true };
 }
 

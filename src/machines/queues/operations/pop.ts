@@ -86,6 +86,7 @@ export function popTasks(
     openBundle(tables, number);
     const flags = deliveryFlags(tables, queue, number);
     const delivered = leaseTask(tables, number, task, terms);
+    tables.meter.delivered(queue, number, delivered.pushedAtMs);
     if (expiry !== 0 && supports(tables.context.level(), "recalls"))
       Object.assign(delivered, { expiresAtMs: expiry });
     if (flags?.alone === true && (asked & popIsolates) !== 0) {

@@ -208,7 +208,7 @@ function addTask(tables: QueueTables, tasks: NewTasks, task: number, payload: Bu
 
 function countAdded(tables: QueueTables, queue: QueueState, count: number): void {
   tables.context.work.tasks.added += count;
-  tables.activity.count(queue, "added", count);
+  tables.meter.count(queue, "added", count);
 }
 
 /** All flags are in use. A zero can mark the profile, because the name of a queue is never empty. */

@@ -138,6 +138,7 @@ function revive(tables: QueueTables, moment: Moment, revival: Revival, number: n
   const { queue, keepsDeliveries } = revival;
   const { tasks, deliveries } = tables;
   const task = tasks.find(number);
+  tables.meter.ready(queue, number);
   if (tasks.queueOf(task) === queue.number) {
     const count = deliveries.deliveriesAt(deliveries.find(number));
     deliveries.putWaiting(number, keepsDeliveries ? count : 0);

@@ -86,6 +86,7 @@ export function settleTasks(
     else if (owner !== undefined) tables.deliveries.putOwner(delivery, owner);
     else if (hasResult) endTask(tables, moment, number, { type: "done", detail });
     else if (detail !== undefined) {
+      tables.meter.progressed(must(queue));
       tables.notes.set(number, { progress: detail.toString("utf8") });
       announce(tables, moment, must(queue), number, { type: "progress", detail });
     }

@@ -39,7 +39,8 @@ export function endTask(
   if (end === cancelled) notifyHolder(tables, "cancelled", number);
   else if (end.type === "done") {
     tables.context.work.tasks.done++;
-    tables.activity.count(tables.queueOf(task), "done");
+    const { deliveries } = tables;
+    tables.meter.done(tables.queueOf(task), deliveries.leasedAt(deliveries.find(number)));
   }
   const isKept = end.type === "done" && applyKeepRule(tables, moment, task, "done");
   announceEnd(tables, moment, number, task, isKept ? pinned(end) : end);
@@ -100,6 +101,8 @@ export function announceEnd(
   if (key !== undefined && deliveries.stateAt(deliveries.find(number)) === leased) {
     const replacement = tables.keys.queued(queue.number, key);
     if (replacement !== 0) deliveries.unblock(replacement, moment.timestamp);
+    if (replacement !== 0 && deliveries.stateAt(deliveries.find(replacement)) === waiting)
+      tables.meter.ready(queue, replacement);
   }
   if (queue.groups === undefined || !tables.tasks.isGrouped(task)) return;
   const next = queue.groups.successor(number, task);

@@ -119,6 +119,11 @@ export class DeliveryRows {
     return (this.#stateByte(address) & flagBlocked) !== 0;
   }
 
+  /** Whether the task is delayed after a delivery. Any other delayed task is planned. */
+  isRetry(address: number): boolean {
+    return this.#stateByte(address) === delayed && this.deliveriesAt(address) > 0;
+  }
+
   /** Returns the turn of a waiting task (see `task-groups.ts`), or 0. */
   turnAt(address: number): number {
     return this.dueAt(address);
@@ -150,6 +155,12 @@ export class DeliveryRows {
   /** Whether the lease becomes detached when its owner goes away, instead of ending. */
   outlastsOwner(address: number): boolean {
     return (this.#stateByte(address) & flagOutlasts) !== 0;
+  }
+
+  /** When a lease began, or `undefined` if that was below feature level 4. */
+  leasedAt(address: number): number | undefined {
+    const bytes = this.table.bodyEnd(address) - this.table.bodyStart(address);
+    return bytes < describedBytes ? undefined : this.table.f64(address, heldBytes);
   }
 
   /** Returns a copy, or `undefined` for a lease that began below feature level 4. */

@@ -1,21 +1,23 @@
-/** Dashboard routes: queue search, workers and the last hour's activity. They need no majority. */
-import { type ValuesOf, count, flag } from "../../../protocol/verbs/field.ts";
+/** Dashboard routes: queue search, workers, running tasks and activity. They need no majority. */
+import { type ValuesOf, count } from "../../../protocol/verbs/field.ts";
 import {
   activity,
   foundQueues,
   queueActivity,
   queueSearch,
   queueWorkers,
+  runningQuery,
+  runningTasks,
 } from "../../../protocol/overview.ts";
 import { verbs } from "../../../protocol/verbs/verbs.ts";
 import type { ActivityRecorder } from "../../status/activity-recorder.ts";
 import { searchQueues } from "../../status/queue-search.ts";
-import { activityOfQueue, workersOfQueue } from "../../status/queue-status.ts";
+import { activityOfQueue, runningTasksOf, workersOfQueue } from "../../status/queue-status.ts";
 import type { ServerContext } from "../../server-context.ts";
 import { type Route, jsonAnswer } from "../route.ts";
 
 const sinceMs = count("only intervals that end after this log time, in ms since 1970").optional();
-const wait = flag("wait a few seconds for the other nodes' reports (default: true)").optional();
+const { wait } = runningQuery;
 // The name is not in the path, because a browser would rewrite one such as `..`.
 const { queue } = verbs["queue.stats"].request;
 const activityQuery = { queue, sinceMs };
@@ -67,6 +69,18 @@ export function overviewRoutes(context: ServerContext, recorder: ActivityRecorde
       errors: ["BADQUEUENAME", "NOQUEUE"],
       handle: async ({ query }) =>
         jsonAnswer(await workersOfQueue(context, query as ValuesOf<typeof workersQuery>)),
+    },
+    {
+      method: "GET",
+      path: "/v1/running-tasks",
+      group: "queues",
+      role: "read",
+      summary: "List the running tasks of all queues",
+      description:
+        "Lists leased tasks, prefetched ones included, with their workers. Needs no majority.",
+      query: runningQuery,
+      answers: { 200: { description: "the tasks, longest first", json: runningTasks } },
+      handle: async ({ query }) => jsonAnswer(await runningTasksOf(context, query)),
     },
     {
       method: "GET",

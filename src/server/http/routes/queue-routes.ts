@@ -58,6 +58,7 @@ export function queueRoutes(requests: Requests): readonly Route[] {
     route("queue.purge", `POST ${path}/purge`, "Delete tasks that are not leased"),
     route("queue.pause", `POST ${path}/pause`, "Pause delivery from a queue"),
     route("queue.resume", `POST ${path}/resume`, "Resume delivery from a queue"),
+    route("queue.retry", `POST ${path}/retry`, "Make all tasks that wait for a retry due"),
     route("queue.revive", `POST ${path}/revive`, "Requeue one dead task, those that match, or all"),
   ];
 }

@@ -104,7 +104,7 @@ export function subscriptionRoutes(
             credit: query.credit,
             ahead: query.ahead,
             reclaims: query.reclaims,
-            from: { address: call.remoteHost, client: call.headers["user-agent"] },
+            from: { address: call.remoteHost, ...agentFacts(call.headers["user-agent"]) },
             begin: (owner, lent, sink) =>
               takes.tasks(
                 {
@@ -239,4 +239,10 @@ export function mustAcceptEvents({ headers }: HttpCall): void {
       status: 406,
     },
   );
+}
+
+/** Truba's client outside a browser sends `truba (pid@host)`. */
+function agentFacts(agent = ""): { client: string } | { process: string } {
+  const label = /^truba \((.+)\)$/.exec(agent)?.[1];
+  return label === undefined ? { client: agent } : { process: label };
 }

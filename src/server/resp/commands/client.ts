@@ -121,6 +121,7 @@ function kill(call: Call, client: RespClient, reply: RespWriter): void {
 function setInfo(call: Call, client: RespClient, reply: RespWriter): void {
   if (isWord(call, 2, "LIB-NAME")) client.libraryName = clientNameAt(call, 3, "lib-name");
   else if (isWord(call, 2, "LIB-VER")) client.libraryVersion = clientNameAt(call, 3, "lib-ver");
+  else if (isWord(call, 2, "PROCESS")) client.process = clientNameAt(call, 3, "process");
   else throw new TrubaError("ERR", `Unrecognized option ${quoted(call, 2)}`);
   reply.ok();
 }
@@ -171,8 +172,8 @@ const subcommands: readonly SubcommandRow[] = [
   {
     name: "SETINFO",
     arity: 4,
-    usage: "LIB-NAME name | LIB-VER version",
-    help: "Set the client library's name or version.",
+    usage: "LIB-NAME name | LIB-VER version | PROCESS pid@host",
+    help: "Set the client library's name or version, or the process that lists of workers show.",
     run: setInfo,
   },
   {

@@ -7,6 +7,7 @@ import { placeOfSlot } from "../../../node/key-place.ts";
 import type { StatusReply } from "../../../protocol/node-status.ts";
 import { type Call, integerOf } from "../call.ts";
 import { appliedEntries, clusterStatus } from "../../status/cluster-status.ts";
+import { workStatus } from "../../status/work-status.ts";
 import type { Command } from "../command.ts";
 import { heartbeatOf } from "../../status/heartbeat.ts";
 import { localStatus, residentBytesOf, usageOf } from "../../status/local-status.ts";
@@ -97,6 +98,19 @@ export const nodeCommands: readonly Command[] = [
         const memoryBytes = residentBytesOf(context);
         const local = { ...localStatus(context), ...usageOf(context), memoryBytes };
         return (reply) => writeResponse({ ...status, local } satisfies StatusReply, reply);
+      }),
+  },
+  {
+    ...facts,
+    kind: "control",
+    name: "TRUBA.WORK",
+    since: "0.8.0",
+    flags: ["noscript", "loading", "stale", "no_multi"],
+    help: "Return the failing, late or busy queues with their health, worst first, and the tasks that have run longest. Needs no majority.",
+    control: (_call, client) =>
+      client.answerInTurn(async () => {
+        const work = await workStatus(client.context);
+        return (reply) => writeResponse(work, reply);
       }),
   },
   {

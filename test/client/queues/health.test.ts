@@ -1,0 +1,290 @@
+/** What `queue.stats()` and the metrics say about late, failing and slow queues, in virtual time. */
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import { must } from "../../../src/base/assert.ts";
+import { silentLogger } from "../../../src/base/logger.ts";
+import { limits } from "../../../src/base/limits.ts";
+import { VirtualClock, open, queue as defineQueue } from "../../../src/index.ts";
+import { troubleOf } from "../../../src/protocol/health-text.ts";
+
+const minute = 60_000;
+const quiet = { onError() {} };
+const items = (count: number) => Array.from({ length: count }, (_, at) => `item ${at}`);
+const never = () => new Promise<void>(() => {});
+
+async function openWorld(settings = {}) {
+  const clock = new VirtualClock(1_800_000_000_000);
+  const db = await open({ memory: true, clock, logger: silentLogger });
+  const queue = db.queue(defineQueue("jobs", settings));
+  await queue.create();
+  const health = async () => must((await queue.stats()).health);
+  return {
+    clock,
+    db,
+    queue,
+    health,
+    sleep: (ms: number) => new Promise<void>((resolve) => clock.after(ms, resolve)),
+    /** Lets time pass in steps of ten seconds, and returns each different cause on the way. */
+    async causesOver(ms: number, eachStep?: () => Promise<unknown>) {
+      const causes = new Set();
+      for (let passed = 0; passed < ms; passed += 10_000) {
+        await eachStep?.();
+        await clock.advance(10_000);
+        causes.add(troubleOf(await health())?.cause);
+      }
+      return [...causes].filter(Boolean);
+    },
+    async sample(name: string) {
+      const line = (await db.metrics()).split("\n").find((each) => each.startsWith(`${name} `));
+      return line && Number(line.slice(name.length));
+    },
+    async [Symbol.asyncDispose]() {
+      const closing = db.close();
+      await clock.advance("1m");
+      await closing;
+    },
+  };
+}
+
+suite("the wait of a queue", () => {
+  test("Q96: the wait counts from the due time, not from the push", async () => {
+    await using world = await openWorld();
+    const { queue, clock } = world;
+    await queue.push("by delay", { delay: "1h" });
+    await queue.push("by time", { at: new Date(clock.wallMs() + 65 * minute) });
+    await clock.advance("59m");
+    assert.deepEqual(await world.health(), {
+      oldestWaitMs: 0,
+      retrying: 0,
+      planned: 2,
+      recent: { added: 0, done: 0, failed: 0, dead: 0 },
+      drainMs: 0,
+    });
+    await clock.advance("3m");
+    await queue.push("plain");
+    await clock.advance("8m");
+    const waits = [];
+    for (let i = 0; i < 3; i++) {
+      waits.push(Math.round((await world.health()).oldestWaitMs / minute));
+      await must(await queue.pop()).ack();
+    }
+    assert.deepEqual(waits, [10, 8, 8]);
+  });
+
+  test("a task that returns, is revived or is moved in waits from then on", async () => {
+    await using world = await openWorld();
+    const { queue, clock, db } = world;
+    const other = db.queue("{jobs}.other");
+    await other.create();
+    const { task } = await other.push("old");
+    const waitAfter = async (change: () => Promise<unknown>) => {
+      await clock.advance("20s");
+      await change();
+      await clock.advance("5s");
+      return (await world.health()).oldestWaitMs;
+    };
+    assert.equal(await waitAfter(() => other.move(task, { to: queue.name })), 5_000);
+    assert.equal(await waitAfter(() => queue.move(task, { priority: 0 })), 30_000);
+    assert.equal(await waitAfter(async () => must(await queue.pop()).nack()), 5_000);
+    await must(await queue.pop()).nack({ dead: true });
+    assert.equal(await waitAfter(() => queue.revive()), 5_000);
+  });
+
+  test("the oldest task is found behind more urgent ones, and behind many that were delayed", async () => {
+    await using world = await openWorld({ priorities: "any" });
+    const { queue, clock } = world;
+    for (let i = 0; i < 3; i++) await queue.pushMany(items(500), { delay: "2m" });
+    await queue.push("oldest", { priority: 9 });
+    await clock.advance("3m");
+    // The first read skips only part of the delayed tasks.
+    assert.equal((await world.health()).oldestWaitMs, minute);
+    assert.equal((await world.health()).oldestWaitMs, 3 * minute);
+  });
+});
+
+suite("late and failing queues", () => {
+  for (const prefetch of [undefined, 100])
+    test(`Q97: a hung handler makes its queue late, with prefetch ${prefetch}`, async () => {
+      await using world = await openWorld();
+      const first = (await world.queue.pushMany(items(51)))[0]?.task;
+      world.queue.work({ name: "biller", ...(prefetch && { prefetch }) }, never);
+      assert.deepEqual(await world.causesOver(50_000), []);
+      assert.deepEqual(await world.causesOver(2 * minute), ["hung"]);
+      const { longest, late } = await world.health();
+      assert.deepEqual(
+        [late, longest],
+        ["hung", { task: first, runMs: 170_000, worker: "biller" }],
+      );
+    });
+
+  test("a handler that hangs after many quick tasks makes its queue late", async () => {
+    await using world = await openWorld();
+    await world.queue.pushMany(items(500));
+    world.queue.work((task) => (String(task.value) === "item 480" ? never() : undefined));
+    assert.deepEqual(await world.causesOver(3 * minute), ["hung"]);
+  });
+
+  test("long tasks are no finding once one has ended, or while they report progress", async () => {
+    await using world = await openWorld();
+    const first = (await world.queue.pushMany(items(9)))[0]?.task;
+    world.queue.work(async (task) => {
+      for (let i = 0; i < 10; i++) {
+        await world.sleep(30_000);
+        if (task.task === first) await task.progress(i);
+      }
+    });
+    assert.deepEqual(await world.causesOver(20 * minute), []);
+  });
+
+  test("Q97: a queue without a worker is late, unless it is paused or its tasks are planned", async () => {
+    await using world = await openWorld();
+    await world.queue.push("planned", { delay: "7d", group: "a" });
+    await world.queue.push("behind the planned one", { group: "a" });
+    assert.deepEqual(await world.causesOver(3 * minute), []);
+    assert.equal((await world.health()).oldestWaitMs, 0);
+    await world.queue.cancel(must((await world.queue.peek())[0]).task);
+    await world.queue.pause();
+    await world.queue.push("now");
+    assert.deepEqual(await world.causesOver(3 * minute), []);
+    await world.queue.resume();
+    assert.deepEqual(await world.causesOver(minute), ["unattended"]);
+  });
+
+  test("Q97: a backlog that drains is no finding, and has a time to drain", async () => {
+    await using world = await openWorld();
+    await world.clock.advance("1h");
+    await world.queue.pushMany(items(600));
+    world.queue.work(() => world.sleep(1_000));
+    assert.deepEqual(await world.causesOver(4 * minute, () => world.queue.pushMany(items(5))), []);
+    // 480 tasks are left, and each second removes half a task.
+    const { drainMs = 0 } = await world.health();
+    assert.ok(Math.abs(drainMs / (16 * minute) - 1) < 0.1, `${drainMs}`);
+  });
+
+  for (const [cause, settings, runMs] of [
+    ["backlog", {}, 1_000],
+    ["limit", { rate: { max: 1, per: "1s" } }, 1],
+  ] as const)
+    test(`Q97: a growing backlog makes its queue late, with the cause ${cause}`, async () => {
+      await using world = await openWorld(settings);
+      world.queue.work(() => world.sleep(runMs));
+      const push = () => world.queue.pushMany(items(20));
+      assert.deepEqual(await world.causesOver(5 * minute, push), [cause]);
+      assert.equal((await world.health()).growing, true);
+      await world.causesOver(minute);
+      assert.deepEqual(await world.causesOver(minute), []);
+    });
+
+  test("a worker that catches up after its absence ends the finding at once", async () => {
+    await using world = await openWorld();
+    const push = () => world.queue.pushMany(items(10));
+    assert.deepEqual(await world.causesOver(10 * minute, push), ["unattended"]);
+    world.queue.work(() => world.sleep(500));
+    assert.deepEqual(await world.causesOver(5 * minute, push), []);
+  });
+
+  test("Q97: a failing queue names its most common error, whatever ids the messages have", async () => {
+    await using world = await openWorld();
+    await world.queue.pushMany(items(200));
+    await world.queue.push("planned", { delay: "7d" });
+    world.queue.work(quiet, ({ task }) => {
+      throw new Error(task % 4 === 0 ? "timeout" : `502 Bad Gateway (request 7f${task})`);
+    });
+    assert.deepEqual(await world.causesOver(20 * minute), ["failing"]);
+    const { error, retrying, planned } = await world.health();
+    assert.deepEqual([retrying, planned], [200, 1]);
+    assert.equal(error?.reason, `502 Bad Gateway (request 7f${error?.task})`);
+  });
+
+  test("a queue in which a tenth of the deliveries fail is not failing", async () => {
+    await using world = await openWorld();
+    let count = 0;
+    world.queue.work(quiet, () => assert.notEqual(++count % 10, 0));
+    assert.deepEqual(await world.causesOver(5 * minute, () => world.queue.pushMany(items(9))), []);
+  });
+
+  for (const [late, handle] of [
+    ["hung", never],
+    ["failures", () => assert.fail("no")],
+  ] as const)
+    test(`a group that is blocked is late among busy ones, with the cause ${late}`, async () => {
+      await using world = await openWorld();
+      const { task } = await world.queue.push("bad", { group: "a" });
+      await world.queue.push("behind", { group: "a" });
+      world.queue.work(
+        { ...quiet, concurrency: 2 },
+        (it) => String(it.value) === "bad" && handle(),
+      );
+      const push = () => world.queue.pushMany(items(20));
+      assert.deepEqual(await world.causesOver(3 * minute, push), [late]);
+      assert.equal((await world.health()).blockedBy, task);
+    });
+});
+
+suite("retry all", () => {
+  test("Q98: retry makes the tasks that wait for a retry due, and leaves planned ones", async () => {
+    await using world = await openWorld();
+    const { queue, clock } = world;
+    const count = limits.sweepMaxRows + 76;
+    for (const part of [1_000, count - 1_000]) await queue.pushMany(items(part));
+    await queue.push("planned", { delay: "7d" });
+    let isDown = true;
+    const seen = { failed: 0, done: 0 };
+    queue.work({ ...quiet, backoff: { first: "1h" } }, () => {
+      seen[isDown ? "failed" : "done"]++;
+      assert.ok(!isDown);
+    });
+    await clock.advance("10s");
+    assert.equal(await queue.retry(), count);
+    await clock.advance("10s");
+    assert.deepEqual(seen, { failed: 2 * count, done: 0 });
+    isDown = false;
+    assert.equal(await queue.retry(), count);
+    await clock.advance("1s");
+    assert.deepEqual(seen, { failed: 2 * count, done: count });
+    const { retrying, planned, failing } = await world.health();
+    assert.deepEqual([retrying, planned, failing, await queue.retry()], [0, 1, undefined, 0]);
+  });
+});
+
+suite("the figures of a queue", () => {
+  test("stats and metrics have the counts and times of deliveries", async () => {
+    await using world = await openWorld({ maxDeliveries: 1 });
+    await world.queue.pushMany(items(20));
+    world.queue.work({ ...quiet, concurrency: 20 }, async ({ value }) => {
+      await world.sleep(Number(String(value).slice(5)) < 18 ? 200 : 2_000);
+      assert.notEqual(String(value), "item 0");
+    });
+    await world.clock.advance("1m");
+    const { recent, run } = await world.health();
+    assert.deepEqual(recent, { added: 20, done: 19, failed: 1, dead: 1 });
+    assert.deepEqual(run, { p50Ms: 200, p95Ms: 2_000 });
+    const samples = {
+      'truba_queue_done_total{queue="jobs"}': 19,
+      'truba_queue_failed_total{queue="jobs"}': 1,
+      'truba_queue_dead_total{queue="jobs"}': 1,
+      'truba_queue_run_seconds_bucket{queue="jobs",le="0.25"}': 18,
+      'truba_queue_run_seconds_count{queue="jobs"}': 20,
+      'truba_queue_wait_seconds_bucket{queue="jobs",le="0.01"}': 20,
+    };
+    for (const [name, value] of Object.entries(samples))
+      assert.equal(await world.sample(name), value, name);
+    await world.clock.advance("5m");
+    assert.equal((await world.health()).run, undefined);
+  });
+
+  test("a late queue has metrics whatever its name, and the series stay bounded", async () => {
+    await using world = await openWorld();
+    const names = Array.from({ length: 400 }, (_, at) => `a${at}`);
+    await Promise.all(names.map((name) => world.db.queue(name).create()));
+    await Promise.all(names.map((name) => world.db.queue(name).push("forgotten")));
+    await world.clock.advance("1h");
+    await world.queue.pushMany(items(2));
+    world.queue.work(never);
+    await world.clock.advance("2m");
+    assert.equal(await world.sample('truba_queue_late{queue="jobs"}'), 1);
+    assert.equal(await world.sample('truba_queue_oldest_wait_seconds{queue="jobs"}'), 120);
+    const shown = must((await world.db.metrics()).match(/^truba_queue_late\{/gm) ?? undefined);
+    assert.ok(shown.length <= limits.queuesShownMaxCount + limits.troubledQueuesInMetricsMaxCount);
+  });
+});
