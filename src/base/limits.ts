@@ -682,6 +682,8 @@ export const limits = {
   workerReportsKeptMs: 10_000,
   /** How long a request for a queue's workers waits for the other nodes' first reports. */
   workerReportsWaitMaxMs: 4_000,
+  /** The same for the running tasks. It is shorter, so that `truba status` gets its reply in time. */
+  runningTasksWaitMaxMs: 3_000,
 
   // Write pipeline
   /** Maximum uncommitted data per node. Beyond it, writers wait and their sockets are not read. */

@@ -29,12 +29,14 @@ export function Health({ queue, health }: Props) {
             [
               "Last 5 minutes",
               `${countText(done)} done, ${countText(failed)} failed, ${countText(dead)} dead`,
+              "double",
             ],
             [
               "Delayed",
               retrying + planned === 0
                 ? undefined
                 : `${countText(retrying)} for a retry, ${countText(planned)} planned`,
+              "double",
             ],
             [
               "Most common error",

@@ -2,7 +2,7 @@
 import { limits } from "../../base/limits.ts";
 import type { QueueActivity, RunningTask } from "../../protocol/overview.ts";
 import { detached, ownerText } from "../owner.ts";
-import type { Outcomes } from "./health/outcomes.ts";
+import type { Totals } from "./health/outcomes.ts";
 import { longestLeases } from "./health/running-tasks.ts";
 import { dead, leased, waiting } from "./rows/delivery-row.ts";
 import type { QueueTables } from "./queue-tables.ts";
@@ -86,7 +86,7 @@ export class QueueDashboard {
     return { total: tables.totals.leased, tasks: longestLeases(tables, tables.all, asked) };
   }
 
-  totalsOf(name: string): Outcomes["totals"] | undefined {
+  totalsOf(name: string): Totals | undefined {
     return this.#tables.named(name)?.outcomes?.totals;
   }
 

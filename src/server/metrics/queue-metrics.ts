@@ -1,8 +1,8 @@
 /** Metrics of single queues: the first ones by name, and those of any name that are late. */
 import { must } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
-import { type Counter, noCounts } from "../../machines/queues/health/counters.ts";
-import type { Outcomes } from "../../machines/queues/health/outcomes.ts";
+import { counters, timings } from "../../machines/queues/health/counters.ts";
+import type { Totals } from "../../machines/queues/health/outcomes.ts";
 import { comparatorOf } from "../../machines/queues/queue-search.ts";
 import { taskStates } from "../../machines/queues/rows/delivery-row.ts";
 import type { Node } from "../../node/node.ts";
@@ -11,7 +11,7 @@ import { type Metric, metric, metricsOfEach } from "./metrics-registry.ts";
 
 interface ShownQueue extends QueueStats {
   readonly health: QueueHealth;
-  readonly totals: Outcomes["totals"] | undefined;
+  readonly totals: Totals | undefined;
 }
 
 const labelsOf = ({ queue }: ShownQueue) => ({ queue });
@@ -19,12 +19,18 @@ const labelsOf = ({ queue }: ShownQueue) => ({ queue });
 export function queueMetrics(node: Node): readonly Metric[] {
   const queues = oncePerScrape(() => shownQueues(node));
   const each = metricsOfEach("truba_queue", queues, labelsOf);
-  const total = (name: Counter, help: string): Metric =>
-    each(`${name}_total`, `${help}, counted by the leader.`, (it) => (it.totals ?? noCounts)[name]);
-  const histogram = (name: "wait" | "run", help: string): Metric =>
+  const total = (name: keyof typeof counters, help: string): Metric =>
+    each(
+      `${name}_total`,
+      `${help}, counted by the leader.`,
+      (it) => it.totals?.counts[counters[name]] ?? 0,
+    );
+  const histogram = (name: keyof typeof timings, help: string): Metric =>
     metric(`truba_queue_${name}_seconds`, `${help}, counted by the leader.`, () => ({
       histograms: queues().flatMap((it) =>
-        it.totals === undefined ? [] : { labels: labelsOf(it), histogram: it.totals[name] },
+        it.totals === undefined
+          ? []
+          : { labels: labelsOf(it), histogram: it.totals.times[timings[name]] },
       ),
     }));
   return [

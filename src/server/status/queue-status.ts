@@ -75,6 +75,7 @@ export async function runningTasksOf(
   { count = 100, wait = true }: { readonly count?: number; readonly wait?: boolean },
 ): Promise<RunningTasks> {
   const { node } = context;
+  const endMs = context.clock.monotonicMs() + limits.runningTasksWaitMaxMs;
   const input = { count, nowMs: node.requests.logTimeMs };
   const parts = await askPartitions(context, node.routes, (route, options) =>
     route.query("tasks.running", input, options),
@@ -105,7 +106,7 @@ export async function runningTasksOf(
     limits.workerReportsMaxCount,
   );
   for (const queue of queues) node.workers.want(queue);
-  if (wait) await waitForReports(context, queues);
+  if (wait) await waitForReports(context, queues, endMs);
   return {
     total: parts.reduce((sum, { total }) => sum + total, 0),
     tasks: tasks.map((task) => ({ ...task, ...holderOf(task) })),
@@ -116,13 +117,13 @@ export async function runningTasksOf(
 async function waitForReports(
   { node, clock }: ServerContext,
   queues: readonly string[],
+  endMs = clock.monotonicMs() + limits.workerReportsWaitMaxMs,
 ): Promise<void> {
   const isAwaited = (known: KnownNode): boolean =>
     !known.isSelf &&
     known.isUp &&
     supports(known.maxLevel, "workerLists") &&
     queues.some((queue) => !reportedBy(known, queue));
-  const endMs = clock.monotonicMs() + limits.workerReportsWaitMaxMs;
   while (node.cluster.nodes().some(isAwaited) && clock.monotonicMs() < endMs)
     await delay(clock, checkEveryMs);
 }

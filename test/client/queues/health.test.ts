@@ -6,6 +6,8 @@ import { silentLogger } from "../../../src/base/logger.ts";
 import { limits } from "../../../src/base/limits.ts";
 import { VirtualClock, open, queue as defineQueue } from "../../../src/index.ts";
 import { troubleOf } from "../../../src/protocol/health-text.ts";
+import { TestNode } from "../test-node.ts";
+import { clientOf } from "../ways.ts";
 
 const minute = 60_000;
 const quiet = { onError() {} };
@@ -244,6 +246,19 @@ suite("retry all", () => {
     assert.deepEqual(seen, { failed: 2 * count, done: count });
     const { retrying, planned, failing } = await world.health();
     assert.deepEqual([retrying, planned, failing, await queue.retry()], [0, 1, undefined, 0]);
+  });
+});
+
+suite("older feature levels", () => {
+  test("retry needs feature level 5, and health does not", async () => {
+    await using node = await TestNode.start({ maxLevel: 4, gateway: false });
+    await using db = await clientOf(node, "in process");
+    const jobs = db.queue("default");
+    await jobs.push("a");
+    await must(await jobs.pop()).nack({ delay: "1h", reason: "down" });
+    await assert.rejects(jobs.retry(), { code: "NOTSUPPORTED", message: /feature level 5/ });
+    const { retrying, error } = must((await jobs.stats()).health);
+    assert.deepEqual([retrying, error?.reason], [1, "down"]);
   });
 });
 

@@ -1,11 +1,11 @@
 /** The library's queue guarantees, in process, over RESP and over HTTP. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { without } from "../../../src/base/present.ts";
 import { withLimits } from "../../../simulator/cluster/small-limits.ts";
 import { setTimeout as sleep } from "node:timers/promises";
 import { z } from "zod";
 import { must } from "../../../src/base/assert.ts";
+import { without } from "../../../src/base/present.ts";
 import { queue } from "../../../src/client/definitions.ts";
 import { until } from "../../support/checks.ts";
 import { suiteWorld, ways } from "../ways.ts";
@@ -44,6 +44,19 @@ for (const way of ways) {
       assert.equal(listed?.queue, "jobs");
       assert.equal(await jobs.delete(), true);
       assert.equal(await jobs.delete(), false);
+    });
+
+    test("stats tell tasks that wait for a retry from planned ones, and retry makes them due", async () => {
+      const jobs = here.db.queue("retried");
+      await jobs.create();
+      const { task } = await jobs.push("failing");
+      await jobs.push("planned", { delay: "1h" });
+      await must(await jobs.pop()).nack({ delay: "1h", reason: "502" });
+      const { retrying, planned, recent, error } = must((await jobs.stats()).health);
+      assert.deepEqual([retrying, planned, error?.reason, error?.task], [1, 1, "502", task]);
+      assert.deepEqual(recent, { added: 2, done: 0, failed: 1, dead: 0 });
+      assert.equal(await jobs.retry(), 1);
+      assert.deepEqual(await jobs.count(), { waiting: 1, delayed: 1, leased: 0, dead: 0 });
     });
 
     test("pop returns tasks in priority order with their metadata, and ack removes them", async () => {

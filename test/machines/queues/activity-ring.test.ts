@@ -3,6 +3,7 @@ import { suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";
 import { limits } from "../../../src/base/limits.ts";
 import { ActivityRing } from "../../../src/machines/queues/health/activity-ring.ts";
+import { counters } from "../../../src/machines/queues/health/counters.ts";
 import { defaultRules } from "../../../src/machines/queues/rows/queue-rules.ts";
 import { QueueState } from "../../../src/machines/queues/queue.ts";
 import { HeapMeter } from "../../../src/state/heap-meter.ts";
@@ -17,7 +18,7 @@ function record({ queuesCount, intervalsCount }: { queuesCount: number; interval
     (_, number) => new QueueState({ ...row, number }, new HeapMeter()),
   );
   for (let n = 0; n < intervalsCount; n++) {
-    for (const queue of queues) ring.count(queue, "added", n);
+    for (const queue of queues) ring.count(queue, counters.added, n);
     moment.timestamp += limits.activityIntervalMs;
   }
   const { added } = ring.read(must(queues[0]), { sinceMs: 0, nowMs: moment.timestamp }).tasks;

@@ -7,6 +7,7 @@ import type { Socket } from "node:net";
 import { join } from "node:path";
 import { after, before, suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";
+import { connect } from "../../../src/embedded/connect.ts";
 import { main } from "../../support/build.ts";
 import { eventually } from "../../support/checks.ts";
 import { keyOf } from "../../support/numbered.ts";
@@ -69,6 +70,27 @@ suite("truba status", { skip: notBuilt }, () => {
     const numbers = status.partitions.map(({ number }: { number: number }) => number);
     assert.equal(numbers[0] + numbers[1], 7);
     for (const { digest } of status.partitions) assert.match(digest, /^[0-9a-f]{8}$/);
+  });
+
+  test("status and queue stats name a failing queue, and queue retry ends its back-off", async () => {
+    await using node = await ServerProcess.start({ flags });
+    await using db = await connect(node.address);
+    const jobs = db.queue("default");
+    await jobs.pushMany(["1", "2", "3", "4", "5"]);
+    for (let i = 0; i < 5; i++)
+      await must(await jobs.pop()).nack({ delay: "1h", reason: "502 \u001b[31m" });
+    const printed = async (...words: string[]) =>
+      (await run([...words, "--address", node.address])).stdout;
+    const [status, stats] = [await printed("status"), await printed("queue", "stats", "default")];
+    assert.match(status, /^Warning +queue default is failing: 502 .*retry the tasks\.$/m);
+    assert.match(status, /^default +0 +- +5 +0 \/ 5 \/ 0 /m);
+    assert.match(stats, /^retrying +5$/m);
+    assert.ok(!(status + stats).includes("\u001b"));
+    assert.equal(
+      await printed("queue", "retry", "default"),
+      'Retrying 5 tasks in queue "default" now.\n',
+    );
+    assert.equal((await jobs.count()).waiting, 5);
   });
 
   test("a replication factor from truba set survives a restart and overrides the flag", async () => {

@@ -236,6 +236,38 @@ suite("queues in the console", { skip: notBuilt || noChromium }, () => {
     assert.equal(await ui.link("Older").count(), 0);
   });
 
+  test("leads from a failing queue to its error, retries all, and shows what is running", async () => {
+    const { db, ui } = shared;
+    const hooks = db.queue("hooks");
+    await hooks.create();
+    await hooks.pushMany(["1", "2", "3", "4", "5", "6"]);
+    await hooks.push("planned", { delay: "1h" });
+    const release = new AbortController();
+    const options = { onError: () => {}, backoff: { first: "1h" }, concurrency: 6 } as const;
+    await using _worker = hooks.work(options, async ({ deliveries }) => {
+      if (deliveries === 1) throw new Error(`502 ${markup}`);
+      if (!release.signal.aborted) await once(release.signal, "abort");
+    });
+    try {
+      await eventually(async () => (await hooks.stats()).health?.retrying === 6);
+      await ui.visit("");
+      await ui.link(`The queue hooks is failing: 502 ${markup}`).click();
+      await ui.sees("6 for a retry, 1 planned");
+      await checkPage(ui.page, "queue-failing");
+      await ui.button("Retry all now").click();
+      await ui.submit("Retry 6 tasks");
+      await ui.reports("Retrying 6 tasks.");
+      await ui.visit("running");
+      await ui.sees(new RegExp(`hooks \\d+[^]*${process.pid}@`));
+      await checkPage(ui.page, "running");
+    } finally {
+      release.abort();
+    }
+    await eventually(async () => (await hooks.stats()).health?.recent.done === 6);
+    assert.equal((await hooks.count()).delayed, 1);
+    await hooks.delete();
+  });
+
   test("lists an idle worker until it stops", async () => {
     const { db, ui } = shared;
     await db.queue("staffed").create();

@@ -3,16 +3,17 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { isDeepStrictEqual } from "node:util";
 import { limits } from "../../../src/base/limits.ts";
+import { processLabel } from "../../../src/base/process-label.ts";
 import { connect as connectHttp } from "../../../src/browser.ts";
 import { queue as defineQueue } from "../../../src/client/public-names.ts";
 import { connect } from "../../../src/embedded/connect.ts";
-import type { QueueWorkers } from "../../../src/protocol/overview.ts";
+import type { QueueWorkers, RunningTasks } from "../../../src/protocol/overview.ts";
 import { eventually } from "../../support/checks.ts";
 import { freshLog } from "../../support/postgres/instances.ts";
 import { PostgresServer, noPostgres } from "../../support/postgres/postgres-server.ts";
 import { freePort } from "../../support/resources.ts";
 import { textOf } from "../../support/processes/client.ts";
-import { ServerProcess, anyPort, notBuilt } from "../../support/processes/program.ts";
+import { ServerProcess, anyPort, notBuilt, run } from "../../support/processes/program.ts";
 
 function start(name: string, flags: readonly string[], settings = ""): Promise<ServerProcess> {
   return ServerProcess.start({ flags: ["--name", name, ...flags], http: anyPort, settings });
@@ -93,6 +94,23 @@ async function checkWorkers(a: ServerProcess, flags: readonly string[]): Promise
   const [{ holder, worker, leasedAtMs }] = JSON.parse(await peeked.text()).tasks;
   assert.deepEqual([holder, worker], [listed.workers[0]?.holder, "slow"]);
   assert.ok(leasedAtMs > 0);
+
+  await own.queue("default").push("newer");
+  resp.queue("default").work(() => new Promise(() => {}));
+  let running: string[] = [];
+  await eventually(
+    async () => {
+      const response = await fetch(`${a.url}/v1/running-tasks`);
+      const { tasks } = (await response.json()) as RunningTasks;
+      running = tasks.map((it) => [it.queue, it.worker, it.node, it.via, it.process].join("|"));
+      const label = processLabel();
+      const expected = ["mails||||", `default|slow|b|http|${label}`, `default||b|resp|${label}`];
+      return isDeepStrictEqual(running, expected);
+    },
+    () => running.join("\n"),
+  );
+  const { stdout } = await run(["status", "--address", a.address]);
+  assert.match(stdout, new RegExp(`^default +\\d+ .* slow +${process.pid}@\\S+ +b$`, "m"));
 }
 
 suite("the workers of a queue", { skip: notBuilt, concurrency: 2 }, () => {

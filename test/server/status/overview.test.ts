@@ -264,6 +264,23 @@ suite("the recorded activity", () => {
 });
 
 suite("the activity and workers of one queue", () => {
+  test("the chart has the wait and run time of each interval that had deliveries", async () => {
+    await using world = await openWorld();
+    await world.create({ queue: "jobs" }, 1);
+    await world.pass(2 * intervalMs);
+    const held = await world.pop("jobs");
+    await world.pass(2 * intervalMs);
+    await world.call("queue.ack", held);
+    await world.pass(intervalMs);
+    const { wait, run } = await world.clock.drive(
+      activityOfQueue(world.context, { queue: "jobs" }),
+    );
+    const rounded = (times = [0] as readonly (number | null)[]) =>
+      times.map((ms) => ms && Math.round(ms / intervalMs));
+    assert.deepEqual(rounded(wait?.p50Ms), [null, null, 2, null, null]);
+    assert.deepEqual(rounded(run?.p95Ms), [null, null, null, null, 2]);
+  });
+
   test("a queue's activity omits other queues, aborted groups and a deleted namesake", async () => {
     await using world = await openWorld();
     const { call, clock, context } = world;

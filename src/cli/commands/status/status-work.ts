@@ -39,9 +39,11 @@ function queuesTable(queues: WorkStatus["queues"]): string {
       ],
     ];
   });
-  const numbers = numberColumns("waiting", "oldest", "retrying", "5 min done / failed / dead");
-  const times = numberColumns("wait p50 / p95", "run p50 / p95");
-  return tableText(["queue", ...numbers, ...times, "backlog"], rows);
+  const recent = ["5 min done / failed / dead", "wait p50 / p95", "run p50 / p95"].map(
+    (title) => ({ title, align: "right", mayOmit: true }) as const,
+  );
+  const counts = numberColumns("waiting", "oldest", "retrying");
+  return tableText(["queue", ...counts, ...recent, "backlog"], rows);
 }
 
 function runningTable({ tasks, total }: RunningTasks): string {

@@ -12,7 +12,7 @@ import type { Percentiles } from "../../../protocol/results/queue-results.ts";
 import type { Moment } from "../../machine.ts";
 import type { QueueState } from "../queue.ts";
 import { waiting } from "../rows/delivery-row.ts";
-import { type Counter, counters, noCounts } from "./counters.ts";
+import { type Counter, type Timing, timings } from "./counters.ts";
 import { DurationSample, type WeightedPercentiles, mergedPercentiles } from "./percentiles.ts";
 
 const { activityIntervalMs: intervalMs, activityIntervalsCount: keptCount } = limits;
@@ -23,21 +23,19 @@ const columns = {
   distance: 1,
   backlog: 2,
   unfinished: 3,
+  // In the order of `counters`.
   added: 4,
   done: 5,
   failed: 6,
   dead: 7,
-  // Each of these has three columns: the number of durations, and their p50 and p95 in ms.
-  wait: 8,
-  run: 11,
+  /** Each timing has three columns: the number of durations, and their p50 and p95 in ms. */
+  timings: 8,
 } as const;
 const width = 14;
 const cellMax = 2 ** 32 - 1;
 
-export type Timing = "wait" | "run";
-
 /** A queue's work from `startMs` until now. */
-export interface Period extends Record<Counter, number> {
+export interface Period extends Record<"added" | "done" | "failed", number> {
   readonly startMs: number;
   /** See `QueueState.unfinishedCount`. */
   unfinishedAtStart: number;
@@ -55,7 +53,7 @@ export class ActivityRing {
   /** Earlier intervals are incomplete. */
   #knownFrom = 0;
   /** The durations of the current interval, by row. Their percentiles are stored when it ends. */
-  readonly #samples = new Map<number, Record<Timing, DurationSample>>();
+  readonly #samples = new Map<number, readonly [DurationSample, DurationSample]>();
 
   constructor(moment: Moment) {
     this.#moment = moment;
@@ -78,7 +76,7 @@ export class ActivityRing {
 
   count(queue: QueueState, what: Counter, count: number): void {
     this.touch(queue);
-    const at = this.#startOf(queue.activityRow) + columns[what];
+    const at = this.#startOf(queue.activityRow) + columns.added + what;
     this.#cells[at] = (this.#cells[at] as number) + count;
   }
 
@@ -86,7 +84,7 @@ export class ActivityRing {
     this.touch(queue);
     let samples = this.#samples.get(queue.activityRow);
     if (samples === undefined) {
-      samples = { wait: new DurationSample(), run: new DurationSample() };
+      samples = [new DurationSample(), new DurationSample()];
       this.#samples.set(queue.activityRow, samples);
     }
     samples[what].add(Math.min(ms, cellMax));
@@ -96,10 +94,17 @@ export class ActivityRing {
   period(queue: QueueState, sinceMs: number): Period {
     const start = Math.max(Math.ceil(sinceMs / intervalMs), this.#knownFrom);
     const unfinishedAtStart = queue.unfinishedCount;
-    const period = { startMs: start * intervalMs, unfinishedAtStart, ...noCounts };
-    for (const row of this.#rowsOf(queue, start)) {
-      period.unfinishedAtStart = this.#get(row, columns.unfinished);
-      for (const what of counters) period[what] += this.#get(row, columns[what]);
+    const period = { startMs: start * intervalMs, unfinishedAtStart, added: 0, done: 0, failed: 0 };
+    // A search calls this for every late queue, so it builds no list, and names each column.
+    const cells = this.#cells;
+    for (let row = queue.activityRow; row >= this.#first;) {
+      const at = this.#startOf(row);
+      if ((cells[at + columns.interval] as number) < start) break;
+      period.unfinishedAtStart = cells[at + columns.unfinished] as number;
+      period.added += cells[at + columns.added] as number;
+      period.done += cells[at + columns.done] as number;
+      period.failed += cells[at + columns.failed] as number;
+      row -= cells[at + columns.distance] as number;
     }
     return period;
   }
@@ -107,12 +112,13 @@ export class ActivityRing {
   /** Covers the intervals that end after `sinceMs`, the current one included. */
   recent(queue: QueueState, sinceMs: number) {
     const rows = this.#rowsOf(queue, intervalOf(sinceMs));
-    const counts = { ...noCounts };
-    for (const row of rows)
-      for (const what of counters) counts[what] += this.#get(row, columns[what]);
+    const sum = (column: number): number =>
+      rows.reduce((total, row) => total + this.#get(row, column), 0);
+    const { added, done, failed, dead } = columns;
+    const counts = { added: sum(added), done: sum(done), failed: sum(failed), dead: sum(dead) };
     const merged = (what: Timing): Percentiles | undefined =>
       mergedPercentiles(rows.flatMap((row) => this.#percentiles(row, what) ?? []));
-    return { counts, wait: merged("wait"), run: merged("run") };
+    return { counts, wait: merged(timings.wait), run: merged(timings.run) };
   }
 
   /** The queue's complete intervals that end after `sinceMs`, and by `nowMs`. */
@@ -125,7 +131,7 @@ export class ActivityRing {
     const gaps = () => ({ p50Ms: filled<number | null>(null), p95Ms: filled<number | null>(null) });
     const backlog = filled(queue.count(waiting));
     const tasks = { added: filled(0), done: filled(0), failed: filled(0), backlog };
-    const timings = { wait: gaps(), run: gaps() };
+    const times = { wait: gaps(), run: gaps() };
     for (const row of this.#rowsOf(queue, start)) {
       const at = this.#get(row, columns.interval) - start;
       backlog.fill(this.#get(row, columns.backlog), 0, at);
@@ -133,13 +139,13 @@ export class ActivityRing {
       for (const what of ["added", "done", "failed"] as const)
         tasks[what][at] = this.#get(row, columns[what]);
       for (const what of ["wait", "run"] as const) {
-        const { p50Ms = null, p95Ms = null } = this.#percentiles(row, what) ?? {};
-        timings[what].p50Ms[at] = p50Ms;
-        timings[what].p95Ms[at] = p95Ms;
+        const { p50Ms = null, p95Ms = null } = this.#percentiles(row, timings[what]) ?? {};
+        times[what].p50Ms[at] = p50Ms;
+        times[what].p95Ms[at] = p95Ms;
       }
     }
     const timesMs = backlog.map((_, at) => (start + at + 1) * intervalMs);
-    return { timesMs, intervalMs, tasks, ...timings };
+    return { timesMs, intervalMs, tasks, ...times };
   }
 
   /** The queue's rows from an interval on, newest first. */
@@ -155,15 +161,15 @@ export class ActivityRing {
 
   #percentiles(row: number, what: Timing): WeightedPercentiles | undefined {
     if (row >= this.#firstCurrent) return this.#samples.get(row)?.[what].percentiles();
-    const get = (offset: number): number => this.#get(row, columns[what] + offset);
+    const get = (offset: number): number => this.#get(row, columns.timings + 3 * what + offset);
     return get(0) === 0 ? undefined : { count: get(0), p50Ms: get(1), p95Ms: get(2) };
   }
 
   #beginInterval(): void {
     for (const [row, samples] of this.#samples)
-      for (const what of ["wait", "run"] as const) {
+      for (const what of [timings.wait, timings.run]) {
         const { count = 0, p50Ms = 0, p95Ms = 0 } = samples[what].percentiles() ?? {};
-        this.#cells.set([count, p50Ms, p95Ms], this.#startOf(row) + columns[what]);
+        this.#cells.set([count, p50Ms, p95Ms], this.#startOf(row) + columns.timings + 3 * what);
       }
     this.#samples.clear();
     this.#endMs = (intervalOf(this.#moment.timestamp) + 1) * intervalMs;

@@ -1,10 +1,8 @@
-/** What is counted for each queue. A task that dies also counts as a failed delivery. */
-export const counters = ["added", "done", "failed", "dead"] as const;
-export type Counter = (typeof counters)[number];
+/** What is measured for each queue. Each has an index, because a lookup by name costs a job 2 %. */
 
-export const noCounts: Readonly<Record<Counter, number>> = {
-  added: 0,
-  done: 0,
-  failed: 0,
-  dead: 0,
-};
+/** A task that dies also counts as a failed delivery. */
+export const counters = { added: 0, done: 1, failed: 2, dead: 3 } as const;
+export type Counter = (typeof counters)[keyof typeof counters];
+
+export const timings = { wait: 0, run: 1 } as const;
+export type Timing = (typeof timings)[keyof typeof timings];

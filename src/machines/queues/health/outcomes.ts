@@ -3,7 +3,6 @@ import { Histogram } from "../../../base/histogram.ts";
 import { limits } from "../../../base/limits.ts";
 import { truncated } from "../../../protocol/reason.ts";
 import type { QueueError } from "../../../protocol/results/queue-results.ts";
-import { noCounts } from "./counters.ts";
 
 /** The size of the object with its histograms and errors. */
 export const outcomesBytes = 1_000;
@@ -21,12 +20,17 @@ interface WeightedError {
   latest: QueueError;
 }
 
+/** Indexed as in `counters.ts`. */
+export interface Totals {
+  readonly counts: [number, number, number, number];
+  readonly times: readonly [Histogram, Histogram];
+}
+
 export class Outcomes {
   /** For the metrics: the work that this replica has applied as the leader. Times are in seconds. */
-  readonly totals = {
-    ...noCounts,
-    wait: new Histogram(boundsSeconds),
-    run: new Histogram(boundsSeconds),
+  readonly totals: Totals = {
+    counts: [0, 0, 0, 0],
+    times: [new Histogram(boundsSeconds), new Histogram(boundsSeconds)],
   };
   /** The last success or report of progress. */
   progressAtMs = 0;

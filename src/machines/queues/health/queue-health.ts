@@ -12,7 +12,6 @@ import type { QueueTables } from "../queue-tables.ts";
 import type { QueueState } from "../queue.ts";
 import { delayed, leased, waiting } from "../rows/delivery-row.ts";
 import type { Period } from "./activity-ring.ts";
-import { noCounts } from "./counters.ts";
 import { patienceMs } from "./queue-meter.ts";
 import { longestLeases } from "./running-tasks.ts";
 
@@ -28,7 +27,7 @@ export const healthOfEmpty: QueueHealth = {
   oldestWaitMs: 0,
   retrying: 0,
   planned: 0,
-  recent: noCounts,
+  recent: { added: 0, done: 0, failed: 0, dead: 0 },
   drainMs: 0,
 };
 

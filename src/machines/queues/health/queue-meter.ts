@@ -6,8 +6,8 @@ import { limits } from "../../../base/limits.ts";
 import type { HeapMeter } from "../../../state/heap-meter.ts";
 import type { Moment } from "../../machine.ts";
 import type { QueueState } from "../queue.ts";
-import { ActivityRing, type Timing } from "./activity-ring.ts";
-import type { Counter } from "./counters.ts";
+import { ActivityRing } from "./activity-ring.ts";
+import { type Counter, type Timing, counters, timings } from "./counters.ts";
 import { Outcomes, outcomesBytes } from "./outcomes.ts";
 import { ReadyTimes, readyTimesBytes } from "./ready-times.ts";
 
@@ -71,28 +71,28 @@ export class QueueMeter {
   count(queue: QueueState, what: Counter, count = 1): void {
     if (this.#deferred) return void this.#deferred.push(this.count.bind(this, queue, what, count));
     this.activity.count(queue, what, count);
-    if (this.isLeading()) this.#outcomesOf(queue).totals[what] += count;
+    if (this.isLeading()) this.#outcomesOf(queue).totals.counts[what] += count;
   }
 
   delivered(queue: QueueState, task: number, pushedAtMs: number): void {
     if (this.#deferred)
       return void this.#deferred.push(this.delivered.bind(this, queue, task, pushedAtMs));
-    this.#time(queue, "wait", this.readyAtMs(queue, task, pushedAtMs));
+    this.#time(queue, timings.wait, this.readyAtMs(queue, task, pushedAtMs));
     this.forget(queue, task);
   }
 
   done(queue: QueueState, leasedAtMs: number | undefined): void {
     if (this.#deferred) return void this.#deferred.push(this.done.bind(this, queue, leasedAtMs));
-    this.count(queue, "done");
+    this.count(queue, counters.done);
     this.progressed(queue);
-    this.#outcomesOf(queue).succeeded(this.#time(queue, "run", leasedAtMs));
+    this.#outcomesOf(queue).succeeded(this.#time(queue, timings.run, leasedAtMs));
   }
 
   failed(queue: QueueState, failure: Failure): void {
     if (this.#deferred) return void this.#deferred.push(this.failed.bind(this, queue, failure));
     const { task, reason, leasedAtMs } = failure;
-    this.count(queue, "failed");
-    this.#time(queue, "run", leasedAtMs);
+    this.count(queue, counters.failed);
+    this.#time(queue, timings.run, leasedAtMs);
     this.#outcomesOf(queue).failed({ reason, task, atMs: this.#moment.timestamp });
   }
 
@@ -114,7 +114,7 @@ export class QueueMeter {
     if (sinceMs === undefined) return 0;
     const ms = Math.max(0, this.#moment.timestamp - sinceMs);
     this.activity.time(queue, what, ms);
-    if (this.isLeading()) this.#outcomesOf(queue).totals[what].observe(ms / 1_000);
+    if (this.isLeading()) this.#outcomesOf(queue).totals.times[what].observe(ms / 1_000);
     return ms;
   }
 

@@ -16,6 +16,7 @@ import { haveSameFrames } from "../../../protocol/stack.ts";
 import type { TaskReply } from "../../../protocol/workflow-history.ts";
 import { ownedValue } from "../../../values/reference.ts";
 import type { Moment } from "../../machine.ts";
+import { counters } from "../health/counters.ts";
 import { hasOnlyOneLoss, maxDeliveriesOf, maxLossesOf } from "./attempts.ts";
 import { dropCopy, keepCopy, removeDeadTask } from "./dead-tasks.ts";
 import { newDeath } from "../rows/delivery-row.ts";
@@ -138,7 +139,7 @@ export function giveBack(
     wasPurged(queue, number, lease) &&
     supports(tables.context.level(), "purgedLosses");
   if (dies) {
-    tables.meter.count(queue, "dead");
+    tables.meter.count(queue, counters.dead);
     tables.notes.setLosses(number, noLosses);
     const why = unseenCause(options);
     if (why !== undefined)

@@ -13,6 +13,7 @@ import {
   type PushedOutcome,
   errorOutcome,
 } from "../../outcome.ts";
+import { counters } from "../health/counters.ts";
 import { bundleNewest } from "./bundling.ts";
 import { extendId, holderOf, readDedup, takeId } from "./dedup-rules.ts";
 import { readInt64 } from "../rows/int64.ts";
@@ -208,7 +209,7 @@ function addTask(tables: QueueTables, tasks: NewTasks, task: number, payload: Bu
 
 function countAdded(tables: QueueTables, queue: QueueState, count: number): void {
   tables.context.work.tasks.added += count;
-  tables.meter.count(queue, "added", count);
+  tables.meter.count(queue, counters.added, count);
 }
 
 /** All flags are in use. A zero can mark the profile, because the name of a queue is never empty. */
