@@ -244,7 +244,7 @@ suite("queues in the console", { skip: notBuilt || noChromium }, () => {
     await hooks.push("planned", { delay: "1h" });
     const release = new AbortController();
     const options = { onError: () => {}, backoff: { first: "1h" }, concurrency: 6 } as const;
-    await using _worker = hooks.work(options, async ({ deliveries }) => {
+    await using worker = hooks.work(options, async ({ deliveries }) => {
       if (deliveries === 1) throw new Error(`502 ${markup}`);
       if (!release.signal.aborted) await once(release.signal, "abort");
     });
@@ -265,6 +265,7 @@ suite("queues in the console", { skip: notBuilt || noChromium }, () => {
     }
     await eventually(async () => (await hooks.stats()).health?.recent.done === 6);
     assert.equal((await hooks.count()).delayed, 1);
+    await worker.stop();
     await hooks.delete();
   });
 
