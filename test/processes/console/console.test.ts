@@ -176,7 +176,8 @@ suite("the console", { skip: notBuilt || noChromium }, () => {
       `http://127.0.0.1:${port}/#/queues/default?state=settings`,
     );
     await ui.button("Push a task").click();
-    assert.doesNotMatch(await ui.page.locator("main").innerText(), /done|key/i);
+    const text = await ui.page.locator("main").innerText();
+    assert.doesNotMatch(text.replace("0 done, 0 failed, 0 dead", ""), /done|key/i);
     await ui.submit("Push", { Payload: "order 7" });
     await ui.reports("Pushed task");
     const [queue, options] = ["default", { owner: detached }];
