@@ -33,6 +33,7 @@ suite("deploy/", { skip: notBuilt || missing("openssl") }, () => {
     await assertLifecycle(deployment);
     await using db = await deployment.node(0).connect();
     await db.workflows("order").start();
+    await db.queue("emails").create();
 
     const headers = { authorization: `Bearer ${deployment.token("metrics")}` };
     const response = await fetch(`http://${deployment.node(0).http}/metrics`, { headers });

@@ -31,10 +31,10 @@ suite("the options of tasks in the console", { skip: notBuilt || noChromium }, (
     await ui.visit("queues/held?state=leased");
     await ui.sees(/^Held for \d.* by <img/);
     await ui.sees(/^Held for \d.* by w{100}$/);
-    await ui.sees(/^RESP · 127.0.0.1:\d+ · at /);
+    await ui.sees(new RegExp(`^${process.pid}@\\S+ · RESP · 127.0.0.1:\\d+ · at `));
     await checkPage(ui.page, "task-holders");
     await ui.link(String(task)).click();
-    await ui.sees(/^Worker<img.*Held for\d.*ConnectionRESP/);
+    await ui.sees(/^Worker<img.*Held for\d.*Connection\d+@\S+ · RESP/);
   });
 
   test("pushes a task with a name, its own retries and a long key, and shows its loss and death", async () => {

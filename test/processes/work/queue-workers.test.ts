@@ -104,7 +104,8 @@ async function checkWorkers(a: ServerProcess, flags: readonly string[]): Promise
       const { tasks } = (await response.json()) as RunningTasks;
       running = tasks.map((it) => [it.queue, it.worker, it.node, it.via, it.process].join("|"));
       const label = processLabel();
-      const expected = ["mails||||", `default|slow|b|http|${label}`, `default||b|resp|${label}`];
+      const detached = ["mails||||", "mails||||"];
+      const expected = [...detached, `default|slow|b|http|${label}`, `default||b|resp|${label}`];
       return isDeepStrictEqual(running, expected);
     },
     () => running.join("\n"),
