@@ -100,6 +100,8 @@ function stepOf(
     const pop = { verb: "queue.pop", request: { queue, count: 4 } } as const;
     if (how.dead && plan.revives)
       planned.push(pop, { verb: "queue.revive", request: { queue } }, pop);
+    if (!how.dead && how.delayMs > 0 && chance(random, 0.3))
+      planned.push({ verb: "queue.retry", request: { queue } }, pop);
     return { verb: "queue.nack", request: { queue, leases, ...how } };
   }
   if (chance(random, 0.05)) return { verb: "queue.cancel", request: { queue, task: lastPushed } };
