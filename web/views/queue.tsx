@@ -44,7 +44,10 @@ const emptyTexts: Readonly<Record<State, string>> = {
 };
 
 export function Queue({ queue, query }: { queue: string; query: Address["query"] }) {
-  const polled = usePolled((signal) => call("queue.stats", { queue }, signal), [queue]);
+  const polled = usePolled(
+    (signal) => call("queue.stats", { queue, health: true }, signal),
+    [queue],
+  );
   const canKeepValues = useFeature("keepValues");
   const tabs = allTabs.filter((each) => each !== "done" || canKeepValues);
   const tab = oneOf(tabs, query["state"]) ?? "waiting";

@@ -1,4 +1,4 @@
-/** The lines of `queue stats` that show the queue's health. */
+/** The lines of `queue stats --health` that show the queue's health. */
 import { spanText } from "../../base/time/span-text.ts";
 import { drainText, percentilesText, troubleOf } from "../../protocol/health-text.ts";
 import type { QueueHealth } from "../../protocol/results/queue-results.ts";

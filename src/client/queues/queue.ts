@@ -24,6 +24,7 @@ import type { QueueDefinition } from "../definitions.ts";
 import { optionalMs } from "../duration.ts";
 import type { Running } from "../feed-reader.ts";
 import type { LeaseKeeper } from "./lease-keeper.ts";
+import { isMalformed } from "../older-server.ts";
 import { handlerGiven, optionsOf } from "../options.ts";
 import { eventsOf, type EventsOptions, type SeenEvents } from "./queue-events.ts";
 import {
@@ -431,12 +432,19 @@ export class Queue<In, Out = In, Result = unknown, ResultInput = unknown> {
   }
 
   /**
-   * Returns the queue's settings and counters.
+   * Returns the queue's settings, counters and health.
    * @example const { paused, leaseMs } = await emails.stats();
    */
   async stats(options?: CallLimits): Promise<QueueStats> {
     const limited = optionsOf(options, limitNames, "stats");
-    return this.#caller.call("queue.stats", { queue: this.name }, limited);
+    const queue = this.name;
+    try {
+      return await this.#caller.call("queue.stats", { queue, health: true }, limited);
+    } catch (error) {
+      // A server before 0.8.0 does not know the field.
+      if (!isMalformed(error)) throw error;
+      return this.#caller.call("queue.stats", { queue }, limited);
+    }
   }
 
   /**

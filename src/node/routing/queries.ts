@@ -17,7 +17,6 @@ import { outputSubject, subjectOfRun } from "../../partition/watchers.ts";
 import { type WorkSource, missingIn } from "../../partition/work-view.ts";
 import { queueDeletedText } from "../../protocol/matched-texts.ts";
 import { isAwaited } from "../../protocol/question-replies.ts";
-import type { QueueStats } from "../../protocol/results/queue-results.ts";
 import type { SessionInfo } from "../../protocol/results/session-results.ts";
 import {
   type AnyRequest,
@@ -61,11 +60,10 @@ export const queries = {
       return stack.workflows.reads.dryRun(asked.request, partition.time.now());
     if (isRequestOf("workflow.", asked))
       return stack.workflows.reads.read(asked, partition.time.now());
-    const withHealth = (stats: QueueStats) => stack.queues.withHealth(stats, partition.time.now());
-    if (asked.verb === "queue.stats")
-      return withHealth(stack.queues.read(asked.verb, asked.request));
-    if (asked.verb === "queue.list")
-      return { queues: stack.queues.read(asked.verb, asked.request).queues.map(withHealth) };
+    if (asked.verb === "queue.stats" && asked.request.health === true) {
+      const stats = stack.queues.read(asked.verb, asked.request);
+      return stack.queues.withHealth(stats, partition.time.now());
+    }
     return stack.queues.read(asked.verb, asked.request);
   },
 

@@ -76,7 +76,7 @@ export type QueueStats = {
   readonly onDead?: boolean;
   /** How many of the newest events are kept, if the queue sets a limit. */
   readonly maxEvents?: number;
-  /** Whether the queue is late, failing or slow. Absent if its node runs a version before 0.8.0. */
+  /** Whether the queue is late, failing or slow. Absent in lists, and from nodes before 0.8.0. */
   readonly health?: QueueHealth;
 };
 

@@ -1,5 +1,6 @@
 /** The queue verbs, with their fields and help texts. */
 import { limits } from "../../base/limits.ts";
+import { without } from "../../base/present.ts";
 import {
   choice,
   count,
@@ -433,7 +434,10 @@ export const queueVerbs = defineVerbs(common, {
     kind: "read",
     traits: { partition: "queue", effect: "none", waits: false, traced: false, level: 1 },
     help: "Show the settings and task counts of a queue.",
-    request: { queue },
+    request: {
+      queue,
+      health: flag("also show whether the queue is late, failing or slow").option("HEALTH"),
+    },
     response: stats,
     errors: ["NOQUEUE"],
   },
@@ -442,7 +446,7 @@ export const queueVerbs = defineVerbs(common, {
     traits: { partition: "all", effect: "none", waits: false, traced: false, level: 1 },
     help: "List queues by name, with their settings and task counts.",
     request: page,
-    response: { queues: list(object(stats)) },
+    response: { queues: list(object(without(stats, "health"))) },
   },
   "queue.purge": {
     kind: "admin",

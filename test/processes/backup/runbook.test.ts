@@ -149,7 +149,13 @@ suite("the runbook", { skip: notBuilt || missing("openssl", "curl") }, () => {
     assert.match(await run("A handler is down"), /node-1 has reloaded/);
     assert.match(await run("Tasks or sessions are dead"), /no such mailbox/);
     await using db = await node.connect();
-    assert.equal((await db.queue("emails").count()).waiting, 1);
+    const emails = db.queue("emails");
+    assert.equal((await emails.count()).waiting, 1);
+
+    assert.match(await run("A queue is late"), /^oldest wait /m);
+    await must(await emails.pop()).nack({ reason: "502 Bad Gateway", delay: "1h" });
+    assert.match(await run("A queue is failing"), /502 Bad Gateway[^]*Retrying 1 task/);
+    assert.equal((await emails.count()).waiting, 1);
   });
 
   test("the runbook renews a certificate", { skip: noOpenssl }, async () => {

@@ -81,7 +81,8 @@ suite("truba status", { skip: notBuilt }, () => {
       await must(await jobs.pop()).nack({ delay: "1h", reason: "502 \u001b[31m" });
     const printed = async (...words: string[]) =>
       (await run([...words, "--address", node.address])).stdout;
-    const [status, stats] = [await printed("status"), await printed("queue", "stats", "default")];
+    const status = await printed("status");
+    const stats = await printed("queue", "stats", "default", "--health");
     assert.match(status, /^Warning +queue default is failing: 502 .*retry the tasks\.$/m);
     assert.match(status, /^default +0 +- +5 +0 \/ 5 \/ 0 /m);
     assert.match(stats, /^retrying +5$/m);
