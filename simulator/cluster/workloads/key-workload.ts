@@ -1,5 +1,4 @@
 /** Load on queues whose tasks have keys. Few keys are used, so most pushes meet an earlier task. */
-import { type Feature, supports } from "../../../src/base/feature-level.ts";
 import { limits } from "../../../src/base/limits.ts";
 import { type Random, chance, randomBelow } from "../../../src/base/random.ts";
 import type { Node } from "../../../src/node/node.ts";
@@ -7,6 +6,7 @@ import type { PushFields } from "../../../src/protocol/push-rules.ts";
 import type { AnyRequest, Lease } from "../../../src/protocol/verbs/requests.ts";
 import { pick } from "../../draws.ts";
 import { checkKeys } from "../checkers/key-checks.ts";
+import { accept } from "./accepted-features.ts";
 import type { CheckReport, EndState, MachineWorkload } from "./machine-workload.ts";
 import type { Request } from "./request.ts";
 import type { StateBook } from "./state-book.ts";
@@ -109,16 +109,6 @@ export class KeyWorkload implements MachineWorkload {
         for (const { task, lease } of outcome.tasks) played.held.push({ task, lease });
     });
   }
-}
-
-/** A node that has not heard of the upgrade answers NOTSUPPORTED. */
-function accept(nodes: readonly Node[], feature: Feature): boolean {
-  const isAnyUnaware = nodes.some(
-    ({ cluster, partitions }) =>
-      !supports(cluster.level, feature) &&
-      partitions.some(({ serves, level }) => serves && !supports(level, feature)),
-  );
-  return !isAnyUnaware && nodes.some(({ requests }) => supports(requests.level, feature));
 }
 
 function stepOf(

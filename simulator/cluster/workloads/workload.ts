@@ -153,7 +153,7 @@ export class Workload {
       );
     const nodes = (): Node[] => cluster.hosts.flatMap((host) => cluster.nodeOn(host) ?? []);
     if (oracle !== undefined && chance(random, 1 / 3))
-      this.#tasks = new TaskWorkload(random, newBook());
+      this.#tasks = new TaskWorkload(random, newBook(), nodes);
     else if (oracle !== undefined && chance(random, 1 / 2))
       this.#tasks = new KeyWorkload(random, newBook(), nodes);
     this.#machines = [this.records, this.states, this.#schedules ?? [], this.#tasks ?? []].flat();
