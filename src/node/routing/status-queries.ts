@@ -35,7 +35,7 @@ export const statusQueries = {
     kinds: kindsIn(partition, nowMs),
     workflows: workflowsIn(partition, nowMs),
     failing: failingIn(partition),
-    queues: withQueues ? queuesIn(partition, nowMs) : [],
+    queues: withQueues ? queuesIn(partition) : [],
   }),
 
   "queues.rank": ({ stack }: Partition, input: { search: QueueSearch; nowMs: number }) =>
@@ -118,7 +118,6 @@ export function firstSchedules(all: FailingSchedules["first"]): FailingSchedules
   return all.toSorted(([a], [b]) => (a < b ? -1 : 1)).slice(0, limits.schedulesShownMaxCount);
 }
 
-function queuesIn({ stack: { queues } }: Partition, nowMs: number): readonly QueueStats[] {
-  const first = queues.read("queue.list", { count: limits.queuesShownMaxCount }).queues;
-  return first.map((stats) => queues.withHealth(stats, nowMs));
+function queuesIn({ stack }: Partition): readonly QueueStats[] {
+  return stack.queues.read("queue.list", { count: limits.queuesShownMaxCount }).queues;
 }

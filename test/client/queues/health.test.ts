@@ -157,6 +157,14 @@ suite("late and failing queues", () => {
     assert.deepEqual(await world.causesOver(minute), ["unattended"]);
   });
 
+  test("Q97: a paused queue is not late, although its backlog grows", async () => {
+    await using world = await openWorld();
+    await world.clock.advance("1h");
+    await world.queue.pause();
+    assert.deepEqual(await world.causesOver(4 * minute, () => world.queue.pushMany(items(5))), []);
+    assert.equal((await world.health()).growing, true);
+  });
+
   test("Q97: a backlog that drains is no finding, and has a time to drain", async () => {
     await using world = await openWorld();
     await world.clock.advance("1h");

@@ -1,6 +1,6 @@
 /**
  * The health of one queue at one time: whether it is late, failing or slow, and when it will be
- * done (docs/operations/console.md#late-and-failing-queues). It is read from the tables and from
+ * done (docs/reference/queues-and-sessions.md#health). It is read from the tables and from
  * `queue-meter.ts`, and changes no row.
  */
 import { must } from "../../../base/assert.ts";
@@ -186,7 +186,7 @@ export function isUnattended(tables: QueueTables, queue: QueueState, nowMs: numb
   );
 }
 
-/** A dead-letter queue needs no worker. */
+/** A paused queue is meant to wait, and a dead-letter queue needs no worker. */
 export function needsNoProgress(tables: QueueTables, queue: QueueState): boolean {
   return queue.paused || (queue.count(leased) === 0 && tables.deadLetterQueues.has(queue.name));
 }
