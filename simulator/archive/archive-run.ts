@@ -1,4 +1,5 @@
 /** One seed of a standalone node with an archive: a few scenes, with restores between them. */
+import { limits } from "../../src/base/limits.ts";
 import { chance, randomBelow } from "../../src/base/random.ts";
 import { type RunOptions, type SeedReport, describe } from "../cluster/run.ts";
 import { withLimits } from "../cluster/small-limits.ts";
@@ -61,7 +62,8 @@ async function heal({ process, history }: ArchiveClients, world: ArchiveWorld): 
   });
   history.ask(time.wallMs())(time.wallMs());
   await judgeRestore(world, Infinity);
-  if (process.promisesAlive) return;
+  // With a short `keep`, a base is due by its age during the check.
+  if (process.promisesAlive || world.shape.keepMs < limits.archiveKeepMs) return;
   // A base and its deletions may still be under way.
   await world.pass(quietMs);
   const { requestsCount } = process;
