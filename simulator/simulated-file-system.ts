@@ -15,7 +15,13 @@ import { posix } from "node:path";
 import { assert } from "../src/base/assert.ts";
 import type { Clock } from "../src/base/time/clock.ts";
 import { TrubaError } from "../src/base/errors.ts";
-import type { FileHandle, FileSystem, LogDisk, OpenMode } from "../src/base/files/file-system.ts";
+import type {
+  FileHandle,
+  FileSystem,
+  Inode,
+  LogDisk,
+  OpenMode,
+} from "../src/base/files/file-system.ts";
 import type { Random } from "../src/base/random.ts";
 import { losePower, visitSectors } from "./crash-chooser.ts";
 import type { CrashChooser, SectorWrite } from "./crash-chooser.ts";
@@ -54,6 +60,8 @@ export class SimulatedFileSystem implements FileSystem {
    * process there, without the operation; any other error is the outcome of the call.
    */
   onOperation: ((operation: Operation) => void) | undefined;
+  /** That of every directory. A clone keeps it, as a snapshot of the disk does. */
+  inode: Inode = { number: "2", birthMs: 1 };
   readonly #options: SimulatedFileSystemOptions<DiskClock>;
   readonly #clock: DiskClock;
   readonly #faults = new DiskFaults();
@@ -166,6 +174,10 @@ export class SimulatedFileSystem implements FileSystem {
     return this.capacityBytes;
   }
 
+  inodeSync(): Inode {
+    return this.inode;
+  }
+
   async lock(directory: string): Promise<{ release(): void }> {
     const path = posix.resolve("/", directory);
     return this.#later({ kind: "open", path }, () => {
@@ -231,7 +243,9 @@ export class SimulatedFileSystem implements FileSystem {
   clone(changes: Partial<SimulatedFileSystemOptions> = {}): SimulatedFileSystem {
     const disk = { tree: this.#tree.clone(), sequence: this.#sequence };
     const options = { ...this.#options, capacityBytes: this.capacityBytes, directories: [] };
-    return new SimulatedFileSystem({ ...options, ...changes }, disk);
+    const clone = new SimulatedFileSystem({ ...options, ...changes }, disk);
+    clone.inode = this.inode;
+    return clone;
   }
 
   /** The sectors that a power loss would offer its chooser now, in order. */

@@ -460,7 +460,7 @@ export const errorKinds = {
     status: 504,
     retryable: true,
     meaning:
-      "The writes did not reach the archive in time. Nothing was undone: they are on the node's disk, and the upload goes on. The message names the lag and its cause. Repeat the wait, not the writes.",
+      "The writes did not reach the archive in time. Nothing was undone: they are on the node's disk, and the upload goes on. The message names the lag and its cause. Repeat the wait, not the writes. From `close`, with `restore`: the database is closed, and its directory must be opened again to upload the rest.",
   },
   // Data at rest
   DATALOCKED: {

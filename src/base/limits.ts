@@ -964,6 +964,8 @@ export const limits = {
   archiveBaseMinBytes: 268_435_456,
   /** A new base is also due after this many pieces. */
   archiveBasePiecesCount: 20_000,
+  /** A new base is also due once the last one has this share of the age `keep`. */
+  archiveBaseAgeRatio: 0.5,
   /** With `restore`, an idle node writes to its archive this often. */
   archiveAliveEveryMs: 10_000,
   /** An empty start takes the archive once such a node has been silent for this long. */
@@ -972,7 +974,9 @@ export const limits = {
   archiveStartMaxMs: 2_000,
   /** A request to S3 fails after this long without progress, and so does `credentials()`. */
   storeSilenceMaxMs: 30_000,
-  /** The same for an archive in a directory, where one step is the sync of a whole object. */
+  /** A request of up to 256 KiB is sent again, on a new connection, after this long without a response. */
+  storeRepeatAfterMs: 2_000,
+  /** The timeout for an archive in a directory, where one step is the sync of a whole object. */
   storeDiskSilenceMaxMs: 120_000,
   /** Keys are renewed this long before they expire. A credentials file is read this often. */
   storeKeysRenewMs: 60_000,
@@ -994,6 +998,8 @@ export const limits = {
   // The archive (internal)
   /** A piece, or a part of a base, ends with the batch or record that reaches this size. */
   archivePieceBytes: 8_388_608,
+  /** A piece up to this size is read, compressed and signed without Node's thread pool. */
+  archiveSmallBytes: 1_048_576,
   /** Maximum size of an object, also after decompression. */
   archiveObjectMaxBytes: 67_108_864,
   /** Maximum size of a credentials file. */
@@ -1002,6 +1008,8 @@ export const limits = {
   storeIdleMaxMs: 15_000,
   /** How many calls use an archive's directory at once. */
   storeDiskCallsCount: 2,
+  /** The thread that writes to that directory ends after this long without a call. */
+  storeThreadIdleMaxMs: 15_000,
   /** An incomplete file in that directory is removed at this age. */
   storeDraftMaxMs: 3_600_000,
   /** The first pause after a failed request. It doubles with each failure. */
@@ -1010,8 +1018,10 @@ export const limits = {
   archiveRetryMaxMs: 3_000,
   /** How often a start, a base or a restore tries one request. */
   archiveAttemptsMaxCount: 7,
-  /** How often a stop does. */
-  archiveCloseAttemptsCount: 3,
+  /** How often a stop does while another process waits for the directory. */
+  archiveHandoverAttemptsCount: 3,
+  /** The longest pause between the attempts of a stop. */
+  archiveCloseRetryMaxMs: 400,
   /** This many failures in a row are logged. */
   archiveWarnAttemptsCount: 3,
   /** The first pause after a failed base. It doubles with each failure. */
@@ -1174,6 +1184,10 @@ export const limits = {
   sharedAtRestMs: 1_000,
   /** After a command of the shell has handed over a shared directory, it leaves the lock for this long. */
   sharedHandoverMs: 2_000,
+  /** How long `close` waits for an owner to confirm that it does not count on this process for the archive. */
+  sharedLeaveMaxMs: 5_000,
+  /** After a takeover, the other processes have this long to connect before the archive is closed. */
+  sharedReconnectMaxMs: 2_000,
   /** The longest pause between attempts to lock a shared directory that nobody serves. */
   sharedLockRetryMaxMs: 2_000,
   /** The pause between those attempts after the archive has refused the directory. */

@@ -308,6 +308,9 @@ export class Truba implements AsyncDisposable {
    *
    * It waits up to 5 s for an absent node. A worker's `onError` then gets each unconfirmed result.
    * Other calls that were already sent have a second to get their responses.
+   *
+   * An archive has 5 s to get the last writes. If it has `restore` and still lacks some, the call
+   * rejects with TrubaError NOTARCHIVED. The database is closed nevertheless.
    * @example await db.close();
    */
   close(): Promise<void> {
@@ -326,12 +329,13 @@ export class Truba implements AsyncDisposable {
     await nextTurn(this.#caller.clock);
     for (const keeper of this.#leaseKeepers.values()) keeper.beforeClose();
     if (!(await this.#caller.stopWait.until(this.#settled()))) this.#caller.channel.giveUp?.();
-    await this.#caller.close();
-    // Workers report their unconfirmed results now, because the program may exit next.
-    await nextTurn(this.#caller.clock);
-    const error = new TrubaError("CLOSED", "the database was closed");
-    for (const keeper of this.#leaseKeepers.values()) keeper.loseAll(error);
-    this.#sessionKeeper.loseAll(error);
+    await this.#caller.close().finally(async () => {
+      // Workers report their unconfirmed results now, because the program may exit next.
+      await nextTurn(this.#caller.clock);
+      const error = new TrubaError("CLOSED", "the database was closed");
+      for (const keeper of this.#leaseKeepers.values()) keeper.loseAll(error);
+      this.#sessionKeeper.loseAll(error);
+    });
   }
 
   async #settled(): Promise<void> {

@@ -2,6 +2,7 @@
 import { errorText } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import { openStore } from "../base/objects/open-store.ts";
+import { onProcessExit } from "../base/process-exit.ts";
 import { isUrl } from "../base/realm.ts";
 import { shown } from "../base/shown-value.ts";
 import type { Clock } from "../base/time/clock.ts";
@@ -81,6 +82,7 @@ export function readArchiveOption(
     claim: switchOf(given.claim, "claim"),
     singleWriter: switchOf(given.singleWriter, "singleWriter"),
     store: openStore(place, clock),
+    onExit: onProcessExit,
   };
   checkArchiveOptions({ dataDirectory: directory, archive, log: log === "own" ? undefined : log });
   mustLieApart(archive.store, directory);

@@ -43,8 +43,9 @@ export async function openShared(path: string, options: OpenOptions): Promise<Em
   const server = options.shared === true ? await import("../server/folder-port.ts") : undefined;
   const own =
     server &&
-    (() =>
+    (({ hasOpened }: SharedFolder) =>
       server.ownFolder({
+        isTakeover: hasOpened,
         directory,
         environment,
         options: { ...nodeOptionsOf(options, environment), archive },
@@ -73,6 +74,7 @@ export async function openShared(path: string, options: OpenOptions): Promise<Em
     const writesArchive = own !== undefined && archive !== undefined;
     const request = new PortsRequest({ ports, folder, caller, channel, writesArchive });
     await request.send();
+    if (writesArchive) channel.leavesAtClose = true;
     const waits = new SharedArchiveWaits({ caller, channel, hold, request });
     const listen: Administration["listen"] = async (given) => {
       if (folder.isClosed) throw channelClosed();

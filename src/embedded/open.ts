@@ -102,6 +102,7 @@ async function openExclusive(
       await Promise.all([ports.close(), node.drain()]);
       await ports.stop();
       await node.stop();
+      if (node.archive?.closeError !== undefined) throw node.archive.closeError;
     };
     let stopping: Promise<void> | undefined;
     const close = (): Promise<void> => (stopping ??= stop()).finally(() => hold?.end());

@@ -1,7 +1,8 @@
 /**
  * Only the owner of a shared directory opens ports. So a process that has called `listen` asks each
  * owner: a command of the shell hands the directory over, and an application should listen itself.
- * The shell writes no archive either, so a process that would do that asks too.
+ * The shell writes no archive either, so a process that would do that asks too. That also makes it
+ * one of the owner's successors (server/successors.ts).
  */
 import { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";

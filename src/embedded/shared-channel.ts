@@ -1,8 +1,9 @@
 /** The channel to a shared directory's owner. Only pending work keeps the process alive. */
 import { limits } from "../base/limits.ts";
+import { type Clock, delay } from "../base/time/clock.ts";
 import type { ProcessHold } from "../base/time/process-hold.ts";
 import { processLabel } from "../base/process-label.ts";
-import type { ClientWorld } from "../client/caller.ts";
+import { type ClientWorld, isTriedAgain } from "../client/caller.ts";
 import type { CallOptions } from "../protocol/channel.ts";
 import { RespChannel } from "../client/resp/resp-channel.ts";
 import type { SharedFolder } from "../node/shared-folder.ts";
@@ -13,7 +14,10 @@ export class SharedChannel extends RespChannel {
   readonly expectsRestarts = true;
   /** After a close, no timer keeps the process alive, so those who wait must learn of it. */
   onClose: (() => void) | undefined;
+  /** Set if an owner may count on this process for the archive. See server/successors.ts. */
+  leavesAtClose = false;
   readonly #folder: SharedFolder;
+  readonly #clock: Clock;
   readonly #hold: ProcessHold;
   readonly #release = (): void => this.#hold.release();
 
@@ -40,6 +44,7 @@ export class SharedChannel extends RespChannel {
       },
     });
     this.#folder = folder;
+    this.#clock = clock;
     this.#hold = hold;
   }
 
@@ -86,9 +91,26 @@ export class SharedChannel extends RespChannel {
 
   override async close(): Promise<void> {
     this.#hold.acquire();
+    if (this.leavesAtClose) await this.#leave();
     await super.close();
     this.onClose?.();
     await this.#folder.close().finally(() => this.#hold.end());
+  }
+
+  /** Ends when an owner has agreed, or when this process has become the owner. */
+  async #leave(): Promise<void> {
+    const clock = this.#clock;
+    const untilMs = clock.monotonicMs() + limits.sharedLeaveMaxMs;
+    while (!this.#folder.isOwner && clock.monotonicMs() < untilMs) {
+      try {
+        await this.command(["TRUBA.LEAVE"], { untilMs });
+        return;
+      } catch (error) {
+        // Version 0.7.0 lacks the command, and closes the archive itself.
+        if (!isTriedAgain(error) || !this.#folder.mayGetOwner) return;
+        await delay(clock, limits.clientRetryMinMs);
+      }
+    }
   }
 
   #held<T>(pending: Promise<T>): Promise<T> {

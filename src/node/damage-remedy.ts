@@ -5,7 +5,6 @@ import { TrubaError, systemErrorCode } from "../base/errors.ts";
 import type { FileSystem } from "../base/files/file-system.ts";
 import { silentLogger } from "../base/logger.ts";
 import { isError } from "../base/realm.ts";
-import { shellWord } from "../base/shell-word.ts";
 import { namesArchive } from "./archive/archive-errors.ts";
 import { ArchiveState, type StoredState } from "./archive/archive-state.ts";
 import { isConfirmed, readIdentity } from "./identity/identity.ts";
@@ -32,8 +31,8 @@ export function withDamageRemedy(
       ? "Check the disk, and start again"
       : "If a file was moved, put it back and start again",
     ...(mayRejoin(files, directory) ? [rejoin] : []),
-    // A restore from the archive would drop the intact writes that the archive lacks.
-    `Otherwise ${recoverText(files, directory)}${archive && !archive.awaitsBase ? ` --with ${shellWord(archive.url)}` : ""}`,
+    // It uses the archive. A restore would drop the intact writes that the archive lacks.
+    `Otherwise ${recoverText(files, directory)}`,
   ];
   const message = steps.join(". ");
   return isDamage

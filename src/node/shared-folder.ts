@@ -18,8 +18,11 @@ export interface Ownership {
   readonly node: Node;
   /** Connects this process to its own node. */
   connect(): Connection;
-  /** Stops the node and releases the lock. */
-  stop(): Promise<void>;
+  /**
+   * Stops the node and releases the lock. Unless `isClosing`, this process goes on as a client.
+   * Rejects with `Archive.closeError`.
+   */
+  stop(options: { readonly isClosing: boolean }): Promise<void>;
 }
 
 /** The owner's answer to a process that has called `listen`. `yielding`: it releases the directory. */
@@ -66,6 +69,11 @@ export class SharedFolder {
     return this.#isClosed;
   }
 
+  /** Whether the directory has had an owner since `open` was called. */
+  get hasOpened(): boolean {
+    return this.#hasOpened;
+  }
+
   get isOwner(): boolean {
     return this.#ownership !== undefined;
   }
@@ -74,9 +82,14 @@ export class SharedFolder {
   get isChangingOwner(): boolean {
     const { own, clock } = this.#parts;
     const gap = this.#gap;
-    if (own === undefined || gap === undefined) return false;
-    if (gap.error !== undefined && !hasCode(gap.error, "DATALOCKED")) return false;
+    if (own === undefined || gap === undefined || !this.mayGetOwner) return false;
     return clock.monotonicMs() - gap.sinceMs < limits.sharedTakeoverMaxMs;
+  }
+
+  /** False while this process's attempts to take over fail for another reason than the lock. */
+  get mayGetOwner(): boolean {
+    const error = this.#gap?.error;
+    return error === undefined || hasCode(error, "DATALOCKED");
   }
 
   /**
@@ -220,7 +233,7 @@ export class SharedFolder {
   async #release(): Promise<void> {
     const ownership = this.#ownership;
     this.#ownership = undefined;
-    await ownership?.stop();
+    await ownership?.stop({ isClosing: this.#isClosed });
   }
 
   #track(change: Promise<void>): Promise<void> {

@@ -13,8 +13,10 @@ import { ClientPort } from "./resp/client-port.ts";
 import type { ControlCommand } from "./resp/command.ts";
 import { CommandIndex } from "./resp/command-index.ts";
 import { commandTable } from "./resp/command-table.ts";
+import type { RespClient } from "./resp/resp-client.ts";
 import { embeddedContext } from "./embedded-context.ts";
 import { metricsText } from "./metrics/metrics-text.ts";
+import { Successors } from "./successors.ts";
 
 interface OwnerParts {
   readonly directory: SharedDirectory;
@@ -24,6 +26,8 @@ interface OwnerParts {
   readonly settings?: object;
   /** Opens further ports, which close with the socket. */
   readonly openPorts?: (node: Node) => Pick<ClientPort, "close" | "stop">;
+  /** Whether this process has been a client of an earlier owner. */
+  readonly isTakeover?: boolean;
   /** Answers another process that has called `listen`. */
   readonly onPortsWanted: () => PortsAnswer;
 }
@@ -39,13 +43,19 @@ export async function ownFolder(parts: OwnerParts): Promise<Ownership> {
     { ...options, dataDirectory: directory.path, keepsLevel: true },
   );
   const facts = { partitions: node.identity.partitions, log: options.log?.database.name, settings };
+  const successors = new Successors(environment.clock, { isTakeover: parts.isTakeover === true });
   const commands = new CommandIndex([
     ...commandTable(),
     textCommand("TRUBA.OWNER", "Return the owner's settings.", async () => JSON.stringify(facts)),
     textCommand("TRUBA.METRICS", "Return the metrics.", () => metricsText(node)),
-    textCommand("TRUBA.WANTPORTS", "Ask for an owner that listens.", async () =>
-      parts.onPortsWanted(),
-    ),
+    textCommand("TRUBA.WANTPORTS", "Ask for an owner that listens.", async (client) => {
+      successors.add(client);
+      return parts.onPortsWanted();
+    }),
+    textCommand("TRUBA.LEAVE", "Announce that this process will not take over.", async (client) => {
+      successors.remove(client);
+      return "OK";
+    }),
   ]);
   const port = new ClientPort(embeddedContext({ node, logger }), commands);
   const lock = must(files.lockOf(directory.path));
@@ -55,11 +65,15 @@ export async function ownFolder(parts: OwnerParts): Promise<Ownership> {
   });
   lock.noteServing();
   const others = parts.openPorts?.(node);
-  const stop = async (): Promise<void> => {
+  const stop: Ownership["stop"] = async ({ isClosing }) => {
+    const { archive } = node;
     await node.finishWork(limits.closeGraceMs);
+    if (archive !== undefined && options.archive !== undefined)
+      archive.hasSuccessor = !isClosing || (await successors.settle());
     await Promise.all([port.close(), others?.close(), node.drain()]);
     await Promise.all([port.stop(), others?.stop()]);
     await node.stop();
+    if (archive?.closeError !== undefined) throw archive.closeError;
   };
   const connect = (): Connection => {
     const [client, server] = PairedConnection.pair(environment.clock);
@@ -70,7 +84,11 @@ export async function ownFolder(parts: OwnerParts): Promise<Ownership> {
 }
 
 /** A command that only this socket has. */
-function textCommand(name: string, help: string, read: () => Promise<string>): ControlCommand {
+function textCommand(
+  name: string,
+  help: string,
+  read: (client: RespClient) => Promise<string>,
+): ControlCommand {
   return {
     kind: "control",
     name,
@@ -84,7 +102,7 @@ function textCommand(name: string, help: string, read: () => Promise<string>): C
     keys: [0, 0, 0],
     control: (_call, client) =>
       client.answerInTurn(async () => {
-        const bytes = Buffer.from(await read());
+        const bytes = Buffer.from(await read(client));
         return (reply) => reply.bulk(bytes, 0, bytes.length);
       }),
   };

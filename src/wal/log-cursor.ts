@@ -1,6 +1,7 @@
 /** Reads the entries of all groups in the order in which they were written, for an archive. */
 import { TrubaError } from "../base/errors.ts";
-import type { FileHandle } from "../base/files/file-system.ts";
+import type { FileHandle, LogDisk } from "../base/files/file-system.ts";
+import { limits } from "../base/limits.ts";
 import { type SegmentSource, walkBatch } from "./batch-reader.ts";
 import { kinds, recordHeaderBytes, saltOf, segmentHeaderBytes } from "./format.ts";
 import type { LogFiles } from "./salvaged-log.ts";
@@ -39,7 +40,7 @@ export function isBefore(cursor: LogCursor, other: LogCursor): boolean {
  * must hold the segments. The log may be closed. Rejects with TrubaError DATADAMAGED or a system error.
  */
 export async function readEntries(
-  { files, directory, nodeId }: LogFiles,
+  { files, directory, nodeId, disk }: LogFiles & { readonly disk?: Pick<LogDisk, "maybeRead"> },
   { from, to, maxBytes }: LogRange,
   onEntry: (entry: GroupEntry) => void,
 ): Promise<LogCursor> {
@@ -52,7 +53,12 @@ export async function readEntries(
     const handle = files.openSync(path, "read");
     try {
       const length = segment === to.segment ? to.offset : handle.sizeSync();
-      const window = new LoadedWindow(handle, length);
+      // The application may keep Node's pool busy for seconds, but a large read would delay commits.
+      const read: FileHandle["read"] = (target, position) =>
+        (target.length <= limits.archiveSmallBytes
+          ? disk?.maybeRead?.(path, target, position)
+          : undefined) ?? handle.read(target, position);
+      const window = new LoadedWindow(read, length);
       const source: SegmentSource = { segment, salt, length, window };
       while (leftBytes > 0 && cursor.segment === segment && isBefore(cursor, to)) {
         const batch = walkBatch(source, cursor.offset, false);
@@ -88,7 +94,7 @@ export class SegmentDamage extends TrubaError {
 
 /** Like `FileWindow`, but it reads off the event loop. */
 class LoadedWindow {
-  readonly #handle: FileHandle;
+  readonly #read: FileHandle["read"];
   readonly #limit: number;
   #space: Buffer = Buffer.alloc(0);
   /** The loaded part of the space. */
@@ -97,8 +103,8 @@ class LoadedWindow {
   /** The end of the last view that was requested. */
   #wanted = 0;
 
-  constructor(handle: FileHandle, limit: number) {
-    this.#handle = handle;
+  constructor(read: FileHandle["read"], limit: number) {
+    this.#read = read;
     this.#limit = limit;
   }
 
@@ -115,7 +121,7 @@ class LoadedWindow {
     if (this.#space.length < size) this.#space = Buffer.allocUnsafe(size);
     const bytes = this.#space.subarray(0, size);
     const kept = this.#bytes.subarray(start - this.#start).copy(bytes);
-    const read = await this.#handle.read(bytes.subarray(kept), start + kept);
+    const read = await this.#read(bytes.subarray(kept), start + kept);
     this.#bytes = bytes.subarray(0, kept + read);
     this.#start = start;
     return read > 0;

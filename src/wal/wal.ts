@@ -415,6 +415,11 @@ export class Wal {
     return this.#segments.count - this.#heldSegments;
   }
 
+  /** For a reader of the segments. */
+  get disk(): Pick<LogDisk, "maybeRead"> {
+    return this.#disk;
+  }
+
   /** Free disk space that new data may use, at the last check. */
   get spareBytes(): number {
     return this.#pool.spareBytes;

@@ -3,6 +3,7 @@ import * as fs from "node:fs";
 import { join } from "node:path";
 import { silentLogger } from "../../src/base/logger.ts";
 import { type EmbeddedTruba, open, type OpenOptions } from "../../src/index.ts";
+import { decodePiece } from "../../src/node/archive/archive-format.ts";
 import { TemporaryDirectory } from "./resources.ts";
 
 export class ArchivePlace extends TemporaryDirectory {
@@ -29,6 +30,15 @@ export class ArchivePlace extends TemporaryDirectory {
   setStore(state: "up" | "down"): void {
     fs.symlinkSync(state === "up" ? "objects" : "obstacle", `${this.url}.new`);
     fs.renameSync(`${this.url}.new`, this.url);
+  }
+
+  /** The kinds of the archive's pieces, oldest first. */
+  get kinds(): string[] {
+    const folder = join(this.path, "objects", "log");
+    return fs
+      .readdirSync(folder)
+      .toSorted()
+      .map((name) => decodePiece(fs.readFileSync(join(folder, name)), Number(name)).header.kind);
   }
 
   /** Restores a copy of the archive as it is now, and counts the tasks of the default queue. */

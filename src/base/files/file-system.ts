@@ -33,6 +33,8 @@ export interface FileSystem {
   freeBytesSync(path: string): number;
   /** Total size in bytes of the disk that holds `path`. Both sizes are Infinity if it reports none. */
   totalBytesSync(path: string): number;
+  /** What tells a directory from its copies, as far as the file system keeps it. */
+  inodeSync?(directory: string): Inode;
   /**
    * Locks the directory until it is released or this process exits in any way. Throws TrubaError
    * DATALOCKED if another process holds the lock.
@@ -40,6 +42,12 @@ export interface FileSystem {
   lock(directory: string, listener?: LockListener): Promise<DirectoryLock>;
   /** For the log in `directory`, which must close it. */
   openLogDisk(directory: string): Promise<LogDisk>;
+}
+
+/** A field is absent if it may change while the directory stays. Device numbers always may. */
+export interface Inode {
+  readonly number?: string;
+  readonly birthMs?: number;
 }
 
 /** The operations that a commit may have to wait for. They follow the rules of {@link FileSystem}. */
@@ -51,6 +59,11 @@ export interface LogDisk extends Pick<FileSystem, "rename" | "unlink" | "syncDir
   readonly mode: "sync" | "pool" | "thread";
   /** Opens an existing file for its sole writer, which continues at `position`. */
   open(path: string, position: number): Promise<LogFile>;
+  /**
+   * Like `FileHandle.read`, on the log's thread: it does not wait for Node's pool, but commits wait
+   * for it. Returns `undefined` after `close`.
+   */
+  maybeRead?(path: string, target: Uint8Array, position: number): Promise<number> | undefined;
   /** Its files must have been closed. */
   close(): Promise<void>;
 }

@@ -1,9 +1,10 @@
 /**
- * A thread that makes the system calls of one log, one at a time and in order.
+ * A thread that makes the system calls of one log, or of its archive, one at a time and in order.
  *
  * Each call is a message, and so is its result. The bytes of a write pass through shared memory, which
  * the caller leaves alone until it has the result.
  */
+import { constants } from "node:fs";
 import { Worker } from "node:worker_threads";
 import { must } from "../assert.ts";
 import { Fifo } from "../fifo.ts";
@@ -23,11 +24,22 @@ function write(descriptor, length, position, syncs) {
   if (syncs) fs.fdatasyncSync(descriptor);
 }
 
+function read(path, length, position) {
+  const target = new Uint8Array(length);
+  const descriptor = fs.openSync(path, "r");
+  try {
+    return target.subarray(0, fs.readSync(descriptor, target, 0, length, position));
+  } finally {
+    fs.closeSync(descriptor);
+  }
+}
+
 parentPort.on("message", ([name, ...args]) => {
   syscall = name;
   let result;
   try {
-    result = name === "write" ? write(...args) : fs[name + "Sync"](...args);
+    if (name === "write") write(...args);
+    else result = { value: name === "read" ? read(...args) : fs[name + "Sync"](...args) };
   } catch (error) {
     result = { ...error, message: error.message, code: error.code, syscall };
   }
@@ -35,8 +47,20 @@ parentPort.on("message", ([name, ...args]) => {
 });
 parentPort.postMessage(undefined);`;
 
-/** A descriptor, nothing, or the fields of an error. */
-type Result = number | undefined | { readonly message: string };
+/** Nothing, the result of the function, or the fields of an error. */
+type Result = undefined | { readonly value: unknown } | { readonly message: string };
+
+export type FileFunction =
+  | "open"
+  | "close"
+  | "fsync"
+  | "rename"
+  | "unlink"
+  | "link"
+  | "stat"
+  | "readFile"
+  | "writeFile"
+  | "rm";
 
 interface Call {
   /** Hands the call to the idle thread. */
@@ -79,11 +103,25 @@ export class LogThread {
   }
 
   /** Calls the synchronous form of a function of `node:fs`. Descriptors belong to the thread. */
-  call(
-    name: "open" | "close" | "fsync" | "rename" | "unlink",
-    ...args: (string | number)[]
-  ): Promise<unknown> {
+  call(name: FileFunction, ...args: unknown[]): Promise<unknown> {
     return this.#enqueue(() => this.#worker.postMessage([name, ...args], []));
+  }
+
+  /** Resolves with the number of bytes read. */
+  async read(path: string, target: Uint8Array, position: number): Promise<number> {
+    const send = (): void => this.#worker.postMessage(["read", path, target.length, position], []);
+    const bytes = (await this.#enqueue(send)) as Uint8Array;
+    target.set(bytes);
+    return bytes.length;
+  }
+
+  async syncDirectory(path: string): Promise<void> {
+    const descriptor = await this.call("open", path, constants.O_RDONLY | constants.O_DIRECTORY);
+    try {
+      await this.call("fsync", descriptor);
+    } finally {
+      await this.call("close", descriptor);
+    }
   }
 
   write(descriptor: number, write: LogWrite): Promise<unknown> {
@@ -120,7 +158,7 @@ export class LogThread {
   #settle(result: Result): void {
     if (this.#failure !== undefined) return;
     const call = must(this.#calls.shift());
-    if (typeof result !== "object") call.resolve(result);
+    if (result === undefined || "value" in result) call.resolve(result?.value);
     else call.reject(Object.assign(new Error(result.message), result));
     if (this.#calls.length === 0) this.#worker.unref();
     else this.#calls.first?.send();

@@ -10,6 +10,7 @@ import { errorText, systemErrorCode } from "../errors.ts";
 import {
   type FileHandle,
   type FileSystem,
+  type Inode,
   type LockListener,
   type LogDisk,
   type OpenMode,
@@ -18,6 +19,7 @@ import {
 import { type Logger, silentLogger } from "../logger.ts";
 import { NodeFileHandle, withPath } from "./node-file-handle.ts";
 import { type LockOptions, OwnedDirectory } from "../ownership/owned-directory.ts";
+import { present } from "../present.ts";
 import { LogThread } from "./log-thread.ts";
 import { PlainLogDisk } from "./plain-log-disk.ts";
 import { ThreadLogDisk } from "./thread-log-disk.ts";
@@ -25,13 +27,27 @@ import { ThreadLogDisk } from "./thread-log-disk.ts";
 const openFlags = { read: "r", write: "r+", create: "wx+" } as const;
 
 /** Error codes from file systems that cannot sync a directory: VM shares, some network mounts. */
-const noDirectorySync: ReadonlySet<string | undefined> = new Set([
+export const noDirectorySync: ReadonlySet<string | undefined> = new Set([
   "EINVAL",
   "ENOTSUP",
   "EOPNOTSUPP",
   "ENOSYS",
   "EBADF",
 ]);
+
+/** Linux's types of file systems that may number a directory anew at each mount. */
+const changingInodes: ReadonlySet<number> = new Set(
+  Object.values({
+    overlay: 0x794c7630,
+    fuse: 0x65735546,
+    "9p": 0x01021997,
+    fat: 0x4d44,
+    exfat: 0x2011bab0,
+    cifs: 0xff534d42,
+    smb2: 0xfe534d42,
+    vboxsf: 0x786f4256,
+  }),
+);
 
 /** An upper bound on the memory page size, and on the block size of local file systems. */
 const blockMaxBytes = 65_536;
@@ -201,6 +217,17 @@ export class NodeFileSystem implements FileSystem {
       this.#blockBytes.set(transferBytes, bytes);
     }
     return bytes;
+  }
+
+  inodeSync(directory: string): Inode {
+    const { ino, birthtimeMs, birthtimeNs, ctimeNs } = fs.statSync(directory, { bigint: true });
+    const mayChange = changingInodes.has(fs.statfsSync(directory).type >>> 0);
+    // Where the system has no birth time, Node reports 0 or the time of the last change.
+    const hasBirth = birthtimeNs > 0n && birthtimeNs !== ctimeNs;
+    return present({
+      number: ino === 0n || mayChange ? undefined : String(ino),
+      birthMs: hasBirth ? Number(birthtimeMs) : undefined,
+    });
   }
 
   async lock(directory: string, listener?: LockListener): Promise<OwnedDirectory> {

@@ -23,6 +23,8 @@ interface Parts {
 export class ThreadLogDisk implements LogDisk {
   readonly mode = "thread";
   readonly #parts: Parts;
+  #lastRead: Promise<unknown> | undefined;
+  #isClosed = false;
 
   constructor(parts: Parts) {
     this.#parts = parts;
@@ -66,19 +68,20 @@ export class ThreadLogDisk implements LogDisk {
   async syncDirectory(path: string): Promise<void> {
     const { thread, platform, onDirectorySyncFailed } = this.#parts;
     if (platform === "win32") return;
-    const flags = constants.O_RDONLY | constants.O_DIRECTORY;
-    const descriptor = Number(await thread.call("open", path, flags));
-    try {
-      await thread.call("fsync", descriptor);
-    } catch (error) {
-      onDirectorySyncFailed(path, error);
-    } finally {
-      await thread.call("close", descriptor);
-    }
+    await thread.syncDirectory(path).catch((error: unknown) => onDirectorySyncFailed(path, error));
   }
 
-  close(): Promise<void> {
-    return this.#parts.thread.stop();
+  maybeRead(path: string, target: Uint8Array, position: number): Promise<number> | undefined {
+    if (this.#isClosed) return undefined;
+    const read = this.#parts.thread.read(path, target, position);
+    this.#lastRead = read.catch(() => {});
+    return read;
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    await this.#lastRead;
+    await this.#parts.thread.stop();
   }
 
   async #open(path: string, flags: number): Promise<LogDescriptor> {

@@ -22,7 +22,7 @@ export class DirectoryStore implements ObjectStore {
   /** `path` is absolute. The first `create` makes the directory. */
   constructor(path: string, clock: Clock) {
     this.name = path;
-    this.#files = new ObjectFiles(path);
+    this.#files = new ObjectFiles(path, clock);
     this.#clock = clock;
   }
 
@@ -71,7 +71,7 @@ export class DirectoryStore implements ObjectStore {
     }
   }
 
-  /** A hung call occupies one of Node's four threads, and the node's own disk needs the others. */
+  /** A hung listing or deletion occupies one of Node's four threads, and the node's own disk needs the others. */
   #call<T>(signal: AbortSignal | undefined, work: (watch: Watch) => Promise<T>): Promise<T> {
     const clock = this.#clock;
     const subject = `the disk of the archive ${this.name}`;

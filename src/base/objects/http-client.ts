@@ -3,10 +3,10 @@
  * not tell a slow link from a dead one. Idle connections do not keep the process alive.
  */
 import type { Agent, ClientRequest, IncomingHttpHeaders, IncomingMessage } from "node:http";
-import { onAbort } from "../abort.ts";
+import { offAbort, onAbort } from "../abort.ts";
 import { TrubaError, systemErrorCode } from "../errors.ts";
 import { limits } from "../limits.ts";
-import type { Clock } from "../time/clock.ts";
+import type { Clock, Timer } from "../time/clock.ts";
 import { type Watch, watched } from "./watched-call.ts";
 
 export interface HttpRequest {
@@ -38,12 +38,47 @@ export class HttpClient {
   /** Follows no redirect. Rejects with a system error, a TrubaError, or the signal's reason. */
   send(request: HttpRequest, signal: AbortSignal | undefined): Promise<HttpAnswer> {
     const options = { clock: this.#clock, subject: request.url.origin, signal };
-    return watched(options, (watch) => this.#exchange(request, watch, true));
+    return watched(options, (watch) =>
+      (request.body?.length ?? 0) > chunkBytes
+        ? this.#exchange(request, watch, true)
+        : this.#exchangeOrRepeat(request, watch),
+    );
+  }
+
+  /**
+   * A router may drop a connection without a word. So a request without a response is sent again, on
+   * a new connection. The first one stays open, because the store may just be slow.
+   */
+  async #exchangeOrRepeat(request: HttpRequest, watch: Watch): Promise<HttpAnswer> {
+    const over = new AbortController();
+    let timer: Timer | undefined;
+    const end = (): void => {
+      timer?.cancel();
+      over.abort(watch.signal.reason);
+    };
+    onAbort(watch.signal, end);
+    const noteProgress = (): void => {
+      timer?.cancel();
+      watch.noteProgress();
+    };
+    try {
+      return await new Promise((resolve, reject) => {
+        const send = (mayReuse: boolean): void => {
+          const both = { signal: over.signal, noteProgress };
+          this.#exchange(request, both, mayReuse).then(resolve, reject);
+        };
+        timer = this.#clock.after(limits.storeRepeatAfterMs, () => send(false));
+        send(true);
+      });
+    } finally {
+      end();
+    }
   }
 
   async #exchange(request: HttpRequest, watch: Watch, mayReuse: boolean): Promise<HttpAnswer> {
     const outgoing = this.#open(request, mayReuse);
-    onAbort(watch.signal, () => outgoing.destroy());
+    const destroy = (): void => void outgoing.destroy();
+    onAbort(watch.signal, destroy);
     let incoming: IncomingMessage | undefined;
     try {
       incoming = await this.#upload(outgoing, request.body, watch);
@@ -57,7 +92,9 @@ export class HttpClient {
       // A server may close an idle connection while a request is on its way.
       const isClosed = /^(ECONNRESET|ECONNABORTED|EPIPE)$/.test(systemErrorCode(error) ?? "");
       if (!isClosed || !outgoing.reusedSocket || incoming !== undefined) throw error;
-      return this.#exchange(request, watch, false);
+      return await this.#exchange(request, watch, false);
+    } finally {
+      offAbort(watch.signal, destroy);
     }
   }
 

@@ -17,7 +17,9 @@ import { retryWhileBusy } from "../files/busy-file.ts";
 import { privateModes } from "../files/file-system.ts";
 import { NodeFileSystem } from "../files/node-file-system.ts";
 import { limits } from "../limits.ts";
+import type { Clock } from "../time/clock.ts";
 import { isObjectName } from "./object-store.ts";
+import { StoreThread } from "./store-thread.ts";
 
 const innerName = ".object";
 /** How `link` fails without hard links. Node reports Windows's "invalid function" as EISDIR. */
@@ -27,11 +29,13 @@ export class ObjectFiles {
   readonly #root: string;
   readonly #incomplete: string;
   readonly #system = new NodeFileSystem();
+  readonly #thread: StoreThread;
   /** The directories whose own names this process has synced. */
   readonly #durable = new Set<string>();
   #mustExist = false;
 
-  constructor(root: string) {
+  constructor(root: string, clock: Clock) {
+    this.#thread = new StoreThread(clock);
     this.#root = root;
     this.#incomplete = join(root, ".incomplete");
   }
@@ -46,23 +50,23 @@ export class ObjectFiles {
     await this.#makeDirectory(dirname(path));
     const draft = await this.#newDraft();
     try {
-      await writeSynced(draft, bytes);
+      await this.#thread.write(draft, bytes);
       const isCreated = await this.#maybeLink({ draft, path });
       // Also for an existing object: its writer may have been killed before this step.
-      await this.#system.syncDirectory(dirname(path));
+      await this.#thread.syncDirectory(dirname(path));
       return isCreated;
     } finally {
-      await removeDraft(draft);
+      await this.#removeDraft(draft);
     }
   }
 
   async read(key: string): Promise<Buffer | undefined> {
     const path = join(this.#root, key);
-    const found = await fs.stat(path).catch(unlessMissing);
+    const found = await this.#thread.stat(path).catch(unlessMissing);
     if (found === undefined) return undefined;
-    if (found.isDirectory()) return this.read(`${key}/${innerName}`);
-    if (found.isFile() && found.size <= limits.archiveObjectMaxBytes)
-      return fs.readFile(path).catch(unlessMissing);
+    if (found.type === "directory") return this.read(`${key}/${innerName}`);
+    if (found.type === "file" && found.size <= limits.archiveObjectMaxBytes)
+      return this.#thread.read(path).catch(unlessMissing);
     const text = `${path} is not a file of at most ${limits.archiveObjectMaxBytes.toLocaleString("en-US")} bytes, so it is not part of an archive; move it away`;
     throw new TrubaError("BADCONFIG", text);
   }
@@ -94,7 +98,7 @@ export class ObjectFiles {
     if (!found.isDirectory()) await this.#system.unlink(path).catch(unlessMissing);
     else if (await exists(join(path, innerName))) await this.#discard(path);
     // After a power cut, a deleted base must not return without its parts.
-    await this.#system.syncDirectory(dirname(path));
+    await this.#thread.syncDirectory(dirname(path));
   }
 
   /** Removes the drafts that were last written before that time. A live writer's call then fails. */
@@ -109,7 +113,7 @@ export class ObjectFiles {
 
   async #maybeLink({ draft, path }: Record<"draft" | "path", string>): Promise<boolean> {
     try {
-      await fs.link(draft, path);
+      await this.#thread.link(draft, path);
       return true;
     } catch (error) {
       const code = systemErrorCode(error) ?? "";
@@ -125,7 +129,7 @@ export class ObjectFiles {
     try {
       await fs.mkdir(wrapper, privateModes.directory);
       await this.#system.rename(draft, join(wrapper, innerName));
-      await this.#system.syncDirectory(wrapper);
+      await this.#thread.syncDirectory(wrapper);
       await retryWhileBusy(async () => {
         // Windows reports a taken name like a busy one, and lets a directory replace a file.
         if (await exists(path)) return;
@@ -135,7 +139,7 @@ export class ObjectFiles {
     } catch (error) {
       if (!(await exists(path))) throw error;
     } finally {
-      await removeDraft(wrapper);
+      await this.#removeDraft(wrapper);
     }
     return isCreated;
   }
@@ -144,7 +148,7 @@ export class ObjectFiles {
   async #discard(path: string): Promise<void> {
     const draft = await this.#newDraft();
     await this.#system.rename(path, draft).catch(unlessMissing);
-    await removeDraft(draft);
+    await this.#removeDraft(draft);
   }
 
   async #newDraft(): Promise<string> {
@@ -154,47 +158,36 @@ export class ObjectFiles {
 
   async #makeDirectory(path: string): Promise<void> {
     const parent = dirname(path);
-    if (!(await hasDirectory(path))) {
+    if (!(await this.#hasDirectory(path))) {
       // An object under an empty mount point would be hidden when the volume returns.
       if (this.#durable.has(path) && path !== this.#incomplete) throw this.#gone();
       if (this.#mustExist && path === this.#root) throw this.#gone();
-      if (parent !== path && !(await hasDirectory(parent))) await this.#makeDirectory(parent);
+      if (parent !== path && !(await this.#hasDirectory(parent))) await this.#makeDirectory(parent);
       await fs.mkdir(path, privateModes.directory).catch((error: unknown) => {
         if (systemErrorCode(error) !== "EEXIST") throw error;
       });
     }
     if (this.#durable.has(path)) return;
-    await this.#system.syncDirectory(parent);
+    await this.#thread.syncDirectory(parent);
     this.#durable.add(path);
+  }
+
+  /** What cannot be removed now is left to a sweep. */
+  #removeDraft(path: string): Promise<void> {
+    return this.#thread.remove(path).catch(() => {});
+  }
+
+  /** Throws if a file is there. Windows would only report that the paths below it are missing. */
+  async #hasDirectory(path: string): Promise<boolean> {
+    const found = await this.#thread.stat(path).catch(unlessMissing);
+    if (found !== undefined && found.type !== "directory") throw systemError("ENOTDIR", path);
+    return found !== undefined;
   }
 
   #gone(): TrubaError {
     const text = `the archive ${this.#root} has disappeared; mount its volume again, or create that directory to begin a new archive`;
     return new TrubaError("NOCONNECTION", text);
   }
-}
-
-async function writeSynced(path: string, bytes: Buffer): Promise<void> {
-  const file = await fs.open(path, "wx", privateModes.file);
-  try {
-    // `writeFile` would wait for a turn of the event loop after every 512 KiB.
-    for (let at = 0; at < bytes.length;) at += (await file.write(bytes, at)).bytesWritten;
-    await file.sync();
-  } finally {
-    await file.close();
-  }
-}
-
-/** What cannot be removed now is left to a sweep. */
-function removeDraft(path: string): Promise<void> {
-  return fs.rm(path, { recursive: true, force: true }).catch(() => {});
-}
-
-/** Throws if a file is there. Windows would only report that the paths below it are missing. */
-async function hasDirectory(path: string): Promise<boolean> {
-  const found = await fs.stat(path).catch(unlessMissing);
-  if (found?.isDirectory() === false) throw systemError("ENOTDIR", path);
-  return found !== undefined;
 }
 
 async function exists(path: string): Promise<boolean> {

@@ -14,6 +14,8 @@ export interface S3Address {
   readonly region: string;
   /** The HTTP URL of the bucket, without a final slash. */
   readonly bucketUrl: string;
+  /** The URL to try next, for a store whose host begins with the bucket's name by chance. */
+  readonly pathStyleUrl?: string;
 }
 
 /** Throws TrubaError BADCONFIG. */
@@ -26,7 +28,9 @@ export function s3AddressOf(place: StorePlace, variables: Variables): S3Address 
     bucket,
     prefix: folders.map((folder) => `${folder}/`).join(""),
     region,
-    bucketUrl: endpoint === undefined ? awsUrl({ bucket, region }) : `${endpoint}/${bucket}`,
+    ...(endpoint === undefined
+      ? { bucketUrl: awsUrl({ bucket, region }) }
+      : urlsAt(endpoint, bucket)),
   };
 }
 
@@ -104,6 +108,12 @@ function settingOf(
   const name = variableNames[setting].find((one) => variableOf(variables, one) !== undefined);
   if (given === undefined && name !== undefined) return [name, variableOf(variables, name)];
   return [`the archive's ${setting}`, given && bareText(given)];
+}
+
+function urlsAt(endpoint: string, bucket: string): Pick<S3Address, "bucketUrl" | "pathStyleUrl"> {
+  const pathStyleUrl = `${endpoint}/${bucket}`;
+  const isInHost = new URL(endpoint).hostname.startsWith(`${bucket.toLowerCase()}.`);
+  return isInHost ? { bucketUrl: endpoint, pathStyleUrl } : { bucketUrl: pathStyleUrl };
 }
 
 function awsUrl({ bucket, region }: Pick<S3Address, "bucket" | "region">): string {

@@ -1,5 +1,5 @@
 /** Finds the keys of an S3 store: from a function, a given file, the variables, or AWS's file. */
-import { readFile, stat } from "node:fs/promises";
+import { readFileSync, statSync } from "node:fs";
 import { TrubaError, errorText, isOutOfFiles, systemErrorCode } from "../errors.ts";
 import { absolutePath, readPath } from "../files/user-path.ts";
 import { bareText, readText } from "../files/user-text.ts";
@@ -43,7 +43,7 @@ export class S3Keys {
     const clock = this.#clock;
     if (this.#cached !== undefined && clock.wallMs() < this.#cached.untilMs)
       return this.#cached.keys;
-    const subject = this.#provider === undefined ? "the credentials file" : "credentials()";
+    const subject = "credentials()";
     try {
       return await watched({ clock, subject, signal }, () => (this.#loading ??= this.#load()));
     } finally {
@@ -61,12 +61,12 @@ export class S3Keys {
   async #load(): Promise<Keys> {
     this.#cached =
       this.#provider === undefined
-        ? { keys: await this.#read(), untilMs: this.#clock.wallMs() + limits.storeKeysRenewMs }
+        ? { keys: this.#read(), untilMs: this.#clock.wallMs() + limits.storeKeysRenewMs }
         : await askProvider(this.#provider);
     return this.#cached.keys;
   }
 
-  async #read(): Promise<Keys> {
+  #read(): Keys {
     const variable = (name: string): string | undefined => variableOf(this.#variables, name);
     const profile = variable("AWS_PROFILE") ?? "default";
     if (this.#file !== undefined) return readProfile({ path: this.#file, profile });
@@ -76,7 +76,7 @@ export class S3Keys {
     const shared = variable("AWS_SHARED_CREDENTIALS_FILE");
     try {
       const path = pathOf("the credentials file", shared ?? "~/.aws/credentials");
-      return await readProfile({ path, profile });
+      return readProfile({ path, profile });
     } catch (error) {
       if (!(error instanceof TrubaError) || error.code !== "BADCONFIG") throw error;
       const text = `no keys were found; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or --archive-credentials-file (credentialsFile or credentials in the library). Also tried: ${error.message}`;
@@ -103,10 +103,10 @@ async function askProvider(
   return { keys, untilMs: endMs - limits.storeKeysRenewMs };
 }
 
-async function readProfile({ path, profile }: Record<"path" | "profile", string>): Promise<Keys> {
+function readProfile({ path, profile }: Record<"path" | "profile", string>): Keys {
   const settings = new Map<string, string>();
   let section: string | undefined;
-  for (const line of (await readKeysFile(path)).split(/[\r\n]+/)) {
+  for (const line of readKeysFile(path).split(/[\r\n]+/)) {
     const text = line.replace(/(^|\s)[#;].*/, "").trim();
     section = /^\[(?:profile )?(.*)\]$/.exec(text)?.[1]?.trim() ?? section;
     const [, name, value = ""] = /^(\w+)\s*=(.*)$/.exec(text) ?? [];
@@ -121,12 +121,13 @@ async function readProfile({ path, profile }: Record<"path" | "profile", string>
   return checkedKeys(`the profile ${shown(profile)} of ${path}`, fileNames, values);
 }
 
-async function readKeysFile(path: string): Promise<string> {
+/** Uploads wait for the keys, so this must not wait for a busy thread pool. */
+function readKeysFile(path: string): string {
   let problem = `must be a file of at most ${limits.storeKeysFileMaxBytes.toLocaleString("en-US")} bytes`;
   try {
-    const found = await stat(path);
+    const found = statSync(path);
     if (found.isFile() && found.size <= limits.storeKeysFileMaxBytes) {
-      const reading = readText(await readFile(path));
+      const reading = readText(readFileSync(path));
       if ("text" in reading) return reading.text;
       problem = reading.problem;
     }

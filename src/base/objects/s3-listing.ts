@@ -24,6 +24,10 @@ interface Page {
   readonly next?: string;
 }
 
+export function isListing({ status, body }: S3Answer): boolean {
+  return status === 200 && /<\/ListBucket(V2)?Result>\s*$/.test(body.toString());
+}
+
 export class S3Listing {
   readonly #address: S3Address;
   readonly #send: Send;
@@ -66,9 +70,8 @@ export class S3Listing {
     const prefix = `${this.#address.prefix}${folder}/`;
     const query = `?list-type=2&delimiter=%2F&prefix=${uriEncode(prefix)}${position}`;
     const answer = await this.#send(query, signal);
+    if (!isListing(answer)) throw answerError(this.#address, answer);
     const xml = answer.body.toString();
-    if (answer.status !== 200 || !/<\/ListBucket(V2)?Result>\s*$/.test(xml))
-      throw answerError(this.#address, answer);
     const paths = textsOf(xml, "Key");
     if (!paths.every((path) => path.startsWith(prefix)))
       throw this.#fault("has keys outside the prefix");

@@ -3,13 +3,15 @@
  * endpoint, a web server also answers 200 or 404, and a node would start without its data.
  */
 import { createHash, getFips } from "node:crypto";
+import { limits } from "../limits.ts";
 import { type Clock, nextTurn } from "../time/clock.ts";
 import { HttpClient } from "./http-client.ts";
 import type { ListOptions, ObjectStore } from "./object-store.ts";
 import { type S3Address, uriEncode } from "./s3-address.ts";
 import { type S3Action, type S3Answer, answerError, requestError } from "./s3-errors.ts";
 import type { S3Keys } from "./s3-keys.ts";
-import { S3Listing } from "./s3-listing.ts";
+import { S3Listing, isListing } from "./s3-listing.ts";
+import { signedHeaders } from "./s3-signature.ts";
 import { errorField } from "./s3-xml.ts";
 
 interface S3Request {
@@ -36,8 +38,8 @@ export class S3Store implements ObjectStore {
   readonly #clock: Clock;
   readonly #http: HttpClient;
   readonly #listing: S3Listing;
-  /** The signer adds one for each secret and day. */
-  readonly #signingKeys = new Map<string, ArrayBuffer>();
+  /** Unset until the store has shown which of the address's two URLs is the bucket. */
+  #bucketUrl: string | undefined;
   /** What the server does with `If-None-Match`. */
   #condition: "unknown" | "enforced" | "unsupported" = "unknown";
 
@@ -45,6 +47,7 @@ export class S3Store implements ObjectStore {
     this.name = address.name;
     this.#address = address;
     this.#keys = keys;
+    if (address.pathStyleUrl === undefined) this.#bucketUrl = address.bucketUrl;
     this.#clock = clock;
     this.#http = new HttpClient(clock);
     this.#listing = new S3Listing(address, (target, signal) =>
@@ -96,37 +99,54 @@ export class S3Store implements ObjectStore {
   }
 
   async #send(request: S3Request): Promise<S3Answer> {
+    return this.#sendTo((this.#bucketUrl ??= await this.#findBucket(request.signal)), request);
+  }
+
+  /** Only the bucket's URL answers with a listing. If neither does, the first one's error counts. */
+  async #findBucket(signal: AbortSignal | undefined): Promise<string> {
+    const { bucketUrl, pathStyleUrl, prefix } = this.#address;
+    const target = `?list-type=2&max-keys=1&prefix=${uriEncode(prefix)}`;
+    const list = (url: string): Promise<S3Answer> =>
+      this.#sendTo(url, { action: "ListBucket", target, signal });
+    const answer = await list(bucketUrl);
+    if (isListing(answer)) return bucketUrl;
+    const error = answerError(this.#address, answer);
+    if (error.code !== "BADCONFIG" || pathStyleUrl === undefined) throw error;
+    const other = await list(pathStyleUrl);
+    if (isListing(other)) return pathStyleUrl;
+    const otherError = answerError(this.#address, other);
+    throw otherError.code === "BADCONFIG" ? error : otherError;
+  }
+
+  async #sendTo(bucketUrl: string, request: S3Request): Promise<S3Answer> {
     const { signal } = request;
     try {
-      const answer = await this.#sendSigned(request);
+      const answer = await this.#sendSigned(bucketUrl, request);
       const isRenewed =
         refusals.has(answer.status) && (await this.#keys.maybeRenew(answer.keys, signal));
-      return isRenewed ? await this.#sendSigned(request) : answer;
+      return isRenewed ? await this.#sendSigned(bucketUrl, request) : answer;
     } catch (error) {
       signal?.throwIfAborted();
       throw requestError(this.#address, error);
     }
   }
 
-  async #sendSigned({ action, target, headers, body, signal }: S3Request): Promise<S3Answer> {
+  async #sendSigned(bucketUrl: string, given: S3Request): Promise<S3Answer> {
+    const { action, target, headers = {}, body, signal } = given;
     const keys = await this.#keys.current(signal);
-    // WebCrypto computes the hash in the thread pool.
-    const hash = Buffer.from(await crypto.subtle.digest("SHA-256", body ?? Buffer.alloc(0)));
-    if (this.#signingKeys.size > 1) this.#signingKeys.clear();
-    const { AwsV4Signer } = await import("aws4fetch");
-    const signed = await new AwsV4Signer({
-      ...keys,
-      method: methods[action],
-      url: this.#address.bucketUrl + target,
-      headers: { ...headers, "x-amz-content-sha256": hash.toString("hex") },
-      service: "s3",
-      region: this.#address.region,
-      datetime: new Date(this.#clock.wallMs()).toISOString().replace(/\.\d+|\W/g, ""),
-      cache: this.#signingKeys,
-    }).sign();
-    const request = { ...signed, headers: Object.fromEntries(signed.headers), body };
-    return { ...(await this.#http.send(request, signal)), action, keys };
+    const { region } = this.#address;
+    const request = { method: methods[action], url: new URL(bucketUrl + target), headers, body };
+    const unsigned = { ...request, bodyHash: await sha256Of(body ?? Buffer.alloc(0)) };
+    const signed = signedHeaders(unsigned, { keys, region, wallMs: this.#clock.wallMs() });
+    return { ...(await this.#http.send({ ...request, headers: signed }, signal)), action, keys };
   }
+}
+
+/** Only a large object is hashed in the thread pool, which the application may keep busy. */
+async function sha256Of(bytes: Buffer): Promise<string> {
+  if (bytes.length <= limits.archiveSmallBytes)
+    return createHash("sha256").update(bytes).digest("hex");
+  return Buffer.from(await crypto.subtle.digest("SHA-256", bytes)).toString("hex");
 }
 
 /** Node has no MD5 in the thread pool, so a large object takes several turns of the event loop. */

@@ -2,7 +2,7 @@
  * `truba serve`: runs a node with its client port and HTTP port. Exit codes:
  *
  *     0   stopped by SIGTERM, SIGINT, SIGHUP or removal from the cluster; all writes are durable
- *     1   startup failed, or shutdown timed out
+ *     1   startup failed, shutdown timed out, or it left writes out of an archive with `restore`
  *     2   the configuration was rejected by this node or by its cluster
  *     70  emergency stop: writes can no longer be made durable, another node has claimed the
  *         archive, or a bug was found
@@ -59,6 +59,7 @@ import { WaitingNotice, httpAddressHint } from "../waiting-notice.ts";
 import { readyLine } from "./ready-line.ts";
 
 const startFailedExitCode = 1;
+const notArchivedExitCode = 1;
 const emergencyExitCode = 70;
 
 interface ServeArguments {
@@ -403,7 +404,11 @@ async function stopGracefully(
     if (node.archive !== undefined) node.archive.closeMaxMs = remainingMs() * 0.7;
     await node.stop();
     logger.info({}, "stopped");
-    return running.failed ? emergencyExitCode : 0;
+    if (running.failed) return emergencyExitCode;
+    const unarchived = node.archive?.closeError;
+    if (unarchived === undefined) return 0;
+    process.stderr.write(`truba: ${unarchived.code}: ${unarchived.message}\n`);
+    return notArchivedExitCode;
   } catch (error) {
     logger.error({ error: errorText(error) }, "shutdown failed");
     return emergencyExitCode;

@@ -2,6 +2,7 @@
 import { TrubaError } from "../../base/errors.ts";
 import type { ObjectStore } from "../../base/objects/object-store.ts";
 import { openStore } from "../../base/objects/open-store.ts";
+import { onProcessExit } from "../../base/process-exit.ts";
 import type { Clock } from "../../base/time/clock.ts";
 import { SystemClock } from "../../base/time/system-clock.ts";
 import type { ArchiveOptions } from "../../node/archive/archive-options.ts";
@@ -35,6 +36,7 @@ export function archiveOptions(
     claim: values.archiveClaim,
     singleWriter: values.archiveSingleWriter,
     onWaiting,
+    onExit: onProcessExit,
   };
   const { data: dataDirectory, join = [] } = values;
   const log = values.log === "own" ? undefined : values.log;

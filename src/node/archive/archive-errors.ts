@@ -28,6 +28,15 @@ export class ArchiveRefusal extends TrubaError {
   }
 }
 
+/** The directory is a copy of the archive's writer. It may serve, but not write the archive. */
+export class CopyRefusal extends ArchiveRefusal {
+  constructor({ url, directory }: Places) {
+    super(
+      `${directory} is a copy of the directory that wrote the archive ${url}. For a trial, remove the archive option and delete ${directory}/${stateName}. If the database has moved here, make sure that the original has stopped, and start once with ${claimOption}. If the copy may lack later writes, run "truba restore ${shellWord(url)} --data NEW" instead`,
+    );
+  }
+}
+
 /** An empty start has found a writer that may be running. The directory itself is not locked. */
 export class ArchiveLocked extends TrubaError {
   constructor(url: string, last: PieceHeader) {
@@ -95,6 +104,8 @@ export function unknownWriter(places: Places): ArchiveRefusal {
     `${directory}/${stateName} is damaged, so nothing shows that this directory was the last writer of the archive ${url}. ${choiceText(places)}`,
   );
 }
+
+export const spentClaimText = `this directory already writes the archive, so remove ${claimOption}: with it, any copy of the directory would take the archive`;
 
 export function ignoresCondition(url: string): TrubaError {
   const text = `the store of ${url} ignores "If-None-Match", so two nodes could overwrite each other's objects. If only one node ever writes there, set --archive-single-writer (singleWriter: true in the library), without restore`;

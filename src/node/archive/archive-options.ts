@@ -1,7 +1,7 @@
 /** The settings of a node's archive, and what it reports. */
 import { limits } from "../../base/limits.ts";
 import type { ObjectStore } from "../../base/objects/object-store.ts";
-import { compressInThreadPool } from "./compression.ts";
+import { compressBySize } from "./compression.ts";
 
 export interface ArchiveOptions {
   readonly store: ObjectStore;
@@ -13,12 +13,14 @@ export interface ArchiveOptions {
   readonly backupEveryMs?: number | undefined;
   /** Whether an empty directory is restored from the archive. */
   readonly restore?: boolean | undefined;
-  /** Whether a directory that has never written to the archive may take it from its writer. */
+  /** Whether a copy, or a directory that has never written to the archive, may take it over. */
   readonly claim?: boolean | undefined;
   /** Accepts a store that cannot keep two writers apart. Excludes `restore`. */
   readonly singleWriter?: boolean | undefined;
   /** Called before a start waits for another writer, a restore or a first base. */
   readonly onWaiting?: (() => void) | undefined;
+  /** Registers a listener for the end of the process, and returns a function that removes it. */
+  readonly onExit?: ((listener: () => void) => () => void) | undefined;
   /** For tests. */
   readonly tuning?: Partial<ArchiveTuning> | undefined;
 }
@@ -38,7 +40,7 @@ export interface ArchiveReport {
   /**
    * - `continuous`: the node sends its log. `timed`: it uploads the backups of its cluster.
    * - `standby`: another member does that.
-   * - `refused`: the archive belongs to another writer.
+   * - `refused`: the archive belongs to another writer, or the directory is a copy.
    * - `off`: the directory has an archive, but was opened without the option.
    */
   readonly state: "continuous" | "timed" | "standby" | "refused" | "off";
@@ -71,11 +73,12 @@ export function settingsOf(options: ArchiveOptions) {
     claim: options.claim === true,
     singleWriter: options.singleWriter === true,
     onWaiting: options.onWaiting,
+    onExit: options.onExit,
     pieceBytes: limits.archivePieceBytes as number,
     partBytes: limits.archivePieceBytes as number,
     baseMinBytes: limits.archiveBaseMinBytes as number,
     basePiecesCount: limits.archiveBasePiecesCount as number,
-    compress: compressInThreadPool,
+    compress: compressBySize,
     ...options.tuning,
   };
 }

@@ -180,6 +180,8 @@ class EmptyStart {
     // The writers of a database that was deleted must not count as this one's.
     if (!state.current.awaitsBase)
       await state.save({ awaitsBase: true, writers: [], piece: 0, gapEnd: undefined });
+    // Its log is about to be created.
+    state.note({ inode: undefined });
     await state.addWriter({ id: writer, url: settings.store.name }, last);
     const timeMs = this.#environment.clock.wallMs();
     const piece = this.#chain.prepare({ kind: "claim", timeMs, history: next, claim: next });

@@ -4,6 +4,7 @@
  */
 import type { Environment } from "../../base/environment.ts";
 import { TrubaError, errorText, systemErrorCode } from "../../base/errors.ts";
+import type { Inode } from "../../base/files/file-system.ts";
 import { limits } from "../../base/limits.ts";
 import { decodeCheckedJson, encodeCheckedJson } from "../../state/checked-json.ts";
 import { commitFile, writeSyncedFile } from "../../state/replaced-file.ts";
@@ -13,12 +14,17 @@ import type { PieceHeader } from "./archive-format.ts";
 /** With `.json`, tools that watch source files would restart the application. */
 export const stateName = "archive.state";
 
+/** The `gap` of a copy that a node has opened. Its log may differ from the archive's since then. */
+export const copiedText = "the directory was copied";
+
 export interface StoredState {
   readonly url: string;
   /** The recent starts that have written pieces, each with the end of the log that it left. */
   readonly writers: readonly { readonly id: string; readonly end?: LogCursor }[];
   /** A recent piece of this directory in `url`, or 0. */
   readonly piece: number;
+  /** The inode of that directory's `wal`. A copy of the files has another. */
+  readonly inode?: Inode | undefined;
   /** Set from a claim until its first base. No client is served meanwhile. */
   readonly awaitsBase?: true | undefined;
   /** Set once another node has claimed the archive. A start then needs the store. */
@@ -41,6 +47,7 @@ export class ArchiveState {
   #current: StoredState = { url: "", writers: [], piece: 0 };
   #savedJson = JSON.stringify(this.#current);
   #saving: Promise<void> = Promise.resolve();
+  #inode: Inode | undefined;
 
   constructor(environment: Environment, directory: string) {
     const { files, logger } = environment;
@@ -68,6 +75,26 @@ export class ArchiveState {
 
   get exists(): boolean {
     return this.#environment.files.existsSync(this.#path);
+  }
+
+  /** Whether the files were copied from the directory that wrote the archive. */
+  get isCopy(): boolean {
+    const differs = (name: keyof Inode): boolean => {
+      const [stored, own] = [this.#current.inode?.[name], this.#inode?.[name]];
+      return stored !== undefined && own !== undefined && stored !== own;
+    };
+    return differs("number") || differs("birthMs");
+  }
+
+  /** Call it once the log exists. A state without an inode, as of version 0.7.0, gets this one. */
+  noteInode(inode: Inode | undefined): void {
+    this.#inode = inode;
+    if (!this.isCopy) this.note({ inode });
+  }
+
+  /** A copy forgets the original's pieces, like a directory that was restored. */
+  async forgetOriginal(): Promise<void> {
+    if (this.isCopy) await this.save({ inode: this.#inode, writers: [], piece: 0 });
   }
 
   hasWrittenTo(url: string): boolean {

@@ -11,7 +11,7 @@ import { durationText } from "../../base/time/duration.ts";
 import { ArchiveRefusal, timeText } from "./archive-errors.ts";
 import type { ArchiveReport } from "./archive-options.ts";
 import type { OpenedArchive } from "./archive-start.ts";
-import { stateName } from "./archive-state.ts";
+import { copiedText, stateName } from "./archive-state.ts";
 import { Backlog } from "./backlog.ts";
 import { type ArchivedNode, BaseUploads } from "./base-uploads.ts";
 import { Shipper } from "./shipper.ts";
@@ -27,6 +27,13 @@ type Mode =
 export class Archive {
   /** How long a stop may wait for the store. */
   closeMaxMs: number = limits.archiveCloseMaxMs;
+  /** Set it before a stop if another process of the directory goes on with the archive. */
+  hasSuccessor = false;
+  /**
+   * Set by a stop that has left writes out of an archive with `restore`. The directory may end with
+   * its container, so the program must fail.
+   */
+  closeError: TrubaError | undefined;
   readonly #environment: Environment;
   readonly #node: ArchivedNode;
   readonly #opened: OpenedArchive;
@@ -35,6 +42,7 @@ export class Archive {
   #activeSegment = 0;
   #closeEndMs = 0;
   #problemMs = 0;
+  #offExit: (() => void) | undefined;
 
   /** Create it before the node writes to its log. */
   constructor(environment: Environment, node: ArchivedNode, opened: OpenedArchive) {
@@ -49,6 +57,9 @@ export class Archive {
     }
     const backlog = new Backlog(environment, node.wal, state);
     const { offSinceMs = environment.clock.wallMs() } = state.current;
+    state.noteInode(environment.files.inodeSync?.(`${opened.directory}/wal`));
+    // A copy never continues the history, so it holds no segments for that.
+    if (state.isCopy) backlog.drop(copiedText);
     state.endWriters(node.wal.durableEnd, writer);
     state.note({ offSinceMs: settings === undefined ? offSinceMs : undefined });
     if (settings === undefined || this.#bases === undefined) this.#mode = { name: "off", backlog };
@@ -70,7 +81,12 @@ export class Archive {
   async start(): Promise<void> {
     const mode = this.#mode;
     await this.#opened.stopAlive();
-    if (mode.name === "continuous") await mode.shipper.start();
+    if (mode.name === "continuous") {
+      await mode.shipper.start();
+      this.#offExit = this.#opened.settings?.onExit?.(() => {
+        this.#warnOfRest('the process is exiting without "await db.close()", or before its end');
+      });
+    }
     if (mode.name !== "off") return;
     mode.backlog.storeLag();
     this.#environment.logger.warn({}, `writes are not archived: ${this.#offText}`);
@@ -153,37 +169,57 @@ export class Archive {
     const nowMs = this.#environment.clock.monotonicMs();
     this.#closeEndMs = nowMs + this.closeMaxMs;
     if (this.#mode.name === "continuous")
-      await this.#mode.shipper.finishBase(nowMs + this.closeMaxMs / 2);
+      await this.#mode.shipper.finishBase(nowMs + this.closeMaxMs / 2, this.hasSuccessor);
     if (this.#mode.name === "timed") await this.#mode.backups.stop();
   }
 
   /** Sends the rest of the log, or logs what remains. */
   async close(): Promise<void> {
-    const { clock } = this.#environment;
-    const { state } = this.#opened;
+    const { clock, logger } = this.#environment;
+    const { state, settings } = this.#opened;
     const mode = this.#mode;
     if (mode.name === "continuous") {
       const { shipper, backlog } = mode;
-      await shipper.close(Math.max(this.#closeEndMs - clock.monotonicMs(), this.closeMaxMs / 4));
-      if (this.#node.failure === undefined) backlog.storeLag();
-      const isReported = state.current.awaitsBase ?? shipper.failure instanceof ArchiveRefusal;
-      if (!isReported) this.#warnOfRest(shipper, backlog);
+      const maxMs = Math.max(this.#closeEndMs - clock.monotonicMs(), this.closeMaxMs / 4);
+      await shipper.close(maxMs, this.hasSuccessor);
+      const isSound = this.#node.failure === undefined;
+      if (isSound) backlog.storeLag();
+      const cause = "the time for a stop has run out";
+      const rest = this.#restText;
+      this.#warnOfRest(cause);
+      if (rest !== undefined && settings?.restore === true && isSound && !this.hasSuccessor) {
+        const text = `${rest}. The cause: ${this.report?.problem ?? cause}`;
+        this.closeError = new TrubaError("NOTARCHIVED", text, { retryable: false });
+      }
+      if (rest === undefined && !state.current.awaitsBase && shipper.baseAgeRatio >= 2) {
+        const text = `a new base is overdue, so the archive keeps growing; keep the database open until "truba status" shows one`;
+        logger.warn({ cause: this.report?.problem ?? cause }, text);
+      }
     }
+    this.#offExit?.();
+    this.#offExit = undefined;
     await this.#bases?.settled();
     await state.settled();
   }
 
-  #warnOfRest({ baseAgeRatio }: Shipper, { sinceMs }: Backlog): void {
-    const { logger } = this.#environment;
-    const facts = { cause: this.report?.problem ?? "the time for a stop has run out" };
-    if (sinceMs !== undefined) {
-      const text = `the writes since ${timeText(sinceMs)} are not archived; they are only in ${this.#opened.directory} until it is opened with the archive again`;
-      const advice = ". The archive has no base, so keep it open once until db.archived() resolves";
-      logger.warn(facts, baseAgeRatio === Infinity ? text + advice : text);
-    } else if (baseAgeRatio >= 2) {
-      const text = `a new base is overdue, so the archive keeps growing; keep the database open until "truba status" shows one`;
-      logger.warn(facts, text);
-    }
+  /** A refusal has been logged already. */
+  #warnOfRest(usualCause: string): void {
+    const text = this.#restText;
+    const { state, problem = usualCause } = this.report ?? {};
+    if (text !== undefined && state !== "refused")
+      this.#environment.logger.warn({ cause: problem }, text);
+  }
+
+  /** `undefined` if the archive has every write that a client has made. */
+  get #restText(): string | undefined {
+    const { directory, state } = this.#opened;
+    if (this.#mode.name !== "continuous" || state.current.awaitsBase) return undefined;
+    const { shipper, backlog } = this.#mode;
+    backlog.noteWrites();
+    if (backlog.sinceMs === undefined) return undefined;
+    const text = `the writes since ${timeText(backlog.sinceMs)} are not archived; they are only in ${directory} until it is opened with the archive again`;
+    const advice = ". The archive has no base, so keep it open once until db.archived() resolves";
+    return shipper.baseAgeRatio === Infinity ? text + advice : text;
   }
 
   get #otherProblem(): string | undefined {

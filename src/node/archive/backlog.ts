@@ -91,6 +91,8 @@ export class Backlog {
     this.#wal.holdFrom(Infinity);
     if (this.gap !== undefined) return;
     this.#state.note({ gap: reason, behindSinceMs: this.#oldSinceMs });
+    // The original's history goes on.
+    if (this.#state.isCopy) return;
     const text = `the archive gets a gap, because ${reason}; later moments can be restored only from the end of its next base on`;
     this.#environment.logger.warn({ url: this.#state.current.url }, text);
   }

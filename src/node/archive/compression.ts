@@ -8,7 +8,9 @@ import { limits } from "../../base/limits.ts";
 /** This quality looks back only 256 KiB. A larger window would only cost memory. */
 const params = { [constants.BROTLI_PARAM_QUALITY]: 0, [constants.BROTLI_PARAM_LGWIN]: 18 };
 
-export function compressInThreadPool(bytes: Buffer): Promise<Buffer> {
+/** A small piece is compressed at once, because the application may keep the thread pool busy. */
+export function compressBySize(bytes: Buffer): Buffer | Promise<Buffer> {
+  if (bytes.length <= limits.archiveSmallBytes) return compress(bytes);
   // Each chunk of output waits for a turn of the event loop, so one must hold it all.
   const options = { params, chunkSize: bytes.length + 16_384 };
   return new Promise((resolve, reject) => {
@@ -16,7 +18,7 @@ export function compressInThreadPool(bytes: Buffer): Promise<Buffer> {
   });
 }
 
-/** For a simulated clock, which cannot wait for the thread pool. */
+/** A simulated clock needs this for every size, since it cannot wait for the thread pool. */
 export function compress(bytes: Buffer): Buffer {
   return brotliCompressSync(bytes, { params });
 }

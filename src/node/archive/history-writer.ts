@@ -14,6 +14,7 @@ import { errorText, isOutOfFiles } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import { type LogCursor, SegmentDamage, isBefore, readEntries } from "../../wal/log-cursor.ts";
 import {
+  CopyRefusal,
   isOperational,
   otherCopy,
   otherDatabase,
@@ -87,16 +88,22 @@ export class HistoryWriter {
   /** The option is ignored later, or two nodes that keep it would take the archive in turns. */
   get mayClaim(): boolean {
     const { settings, state } = this.#parts;
-    return settings.claim && !state.wasDamaged && !state.hasWrittenTo(settings.store.name);
+    if (!settings.claim || state.wasDamaged) return false;
+    return state.isCopy || !state.hasWrittenTo(settings.store.name);
   }
 
   /** Reads the end of the archive, and decides how to go on. */
   async connect(signal: AbortSignal): Promise<void> {
-    const { settings, state, writer, backlog, node } = this.#parts;
+    const { settings, state, writer, backlog, node, directory } = this.#parts;
     const url = settings.store.name;
+    const isBarred = state.isCopy && !this.mayClaim;
+    if (isBarred && state.current.url === url) throw new CopyRefusal({ url, directory });
     await this.#chain.read(state.current.piece, signal);
     const { last } = this.#chain;
-    const isOwn = last === undefined || this.#hasWritten(last);
+    // The original's archive may have another name here.
+    if (isBarred && last !== undefined && this.#hasWritten(last))
+      throw new CopyRefusal({ url, directory });
+    const isOwn = last === undefined || (!state.isCopy && this.#hasWritten(last));
     if (!isOwn && !this.mayClaim) throw this.#refusal(last);
     if (!settings.singleWriter) await this.#chain.probe(signal);
     if (!isOwn) {
@@ -104,6 +111,7 @@ export class HistoryWriter {
       this.#environment.logger.warn({ url }, text);
       await state.save({ awaitsBase: true });
     }
+    await state.forgetOriginal();
     if (last === undefined && state.hasWrittenTo(url)) backlog.drop("its objects were deleted");
     await state.addWriter({ id: writer, url }, last);
     this.base = state.current.awaitsBase ? undefined : await this.#findBase(signal);
@@ -121,7 +129,7 @@ export class HistoryWriter {
     else node.wal.holdFrom(last.cursor.segment);
   }
 
-  /** Resolves with `undefined` if it must be called again. `isLast`: the log is closed. */
+  /** Resolves with `undefined` if it must be called again. `isLast`: no writer follows this one. */
   async ship(isLast: boolean, signal: AbortSignal): Promise<ShippedPiece | undefined> {
     if (this.#next === "unknown") await this.connect(signal);
     else if (!(await this.#isStillThere(signal))) return this.#forget();
@@ -234,7 +242,8 @@ export class HistoryWriter {
   async #read(range: { from: LogCursor; to: LogCursor }): Promise<LogCursor | undefined> {
     const { settings, directory, backlog, node } = this.#parts;
     const { files } = this.#environment;
-    const log = { files, directory: `${directory}/wal`, nodeId: node.identity.nodeId };
+    const { nodeId } = node.identity;
+    const log = { files, directory: `${directory}/wal`, nodeId, disk: node.wal.disk };
     const bounded = { ...range, maxBytes: settings.pieceBytes };
     this.#entries.clear();
     try {

@@ -1,7 +1,7 @@
 /**
  * Decides when a standalone node sends a piece or a base, repeats what fails, and answers those who
- * wait for the archive. No write ever waits for it. An idle node sends nothing, unless it has promised
- * signs of life.
+ * wait for the archive. No write ever waits for it. An idle node sends only the bases that are due
+ * by their age, and the signs of life that it has promised.
  */
 import { offAbort, onAbort } from "../../base/abort.ts";
 import { must } from "../../base/assert.ts";
@@ -11,7 +11,7 @@ import { limits } from "../../base/limits.ts";
 import { retryDelayMs } from "../../base/objects/retrying-store.ts";
 import { delay } from "../../base/time/clock.ts";
 import { type LogCursor, isBefore } from "../../wal/log-cursor.ts";
-import { ArchiveRefusal, isOperational } from "./archive-errors.ts";
+import { ArchiveRefusal, CopyRefusal, isOperational, spentClaimText } from "./archive-errors.ts";
 import type { Base, PieceHeader } from "./archive-format.ts";
 import type { BaseUploads } from "./base-uploads.ts";
 import { HistoryWriter, type ShippedPiece, type WriterParts } from "./history-writer.ts";
@@ -32,8 +32,11 @@ export class Shipper {
   readonly #bases: BaseUploads;
   readonly #stop = new AbortController();
   readonly #waiters = new Set<Waiter>();
-  /** `stopping`: no base begins. `closing`: the log is closed, and its rest is sent. */
-  #phase: "running" | "stopping" | "closing" = "running";
+  /**
+   * `stopping`: no base begins. In the last two phases the log is closed, and its rest is sent. With
+   * `handover`, another process of the directory goes on, so the archive is not marked as closed.
+   */
+  #phase: "running" | "stopping" | "closing" | "handover" = "running";
   #running: Promise<void> | undefined;
   /** Set while the loop sleeps. */
   #wake: (() => void) | undefined;
@@ -41,6 +44,8 @@ export class Shipper {
   #failuresCount = 0;
   /** The monotonic time at which the last attempt began, or else failed. */
   #triedAtMs = -Infinity;
+  /** The monotonic time at which the first of the failed attempts began. */
+  #failingSinceMs = Infinity;
 
   constructor(environment: Environment, parts: WriterParts, bases: BaseUploads) {
     this.#environment = environment;
@@ -53,14 +58,17 @@ export class Shipper {
     return this.#parts.backlog.gap === undefined ? this.#writer.base : undefined;
   }
 
-  /** The pieces since the last base, relative to those that make a new one due. */
+  /** The pieces or the time since the last base, relative to those that make a new one due. */
   get baseAgeRatio(): number {
-    const { basePiecesCount, baseMinBytes } = this.#parts.settings;
+    const { basePiecesCount, baseMinBytes, keepMs } = this.#parts.settings;
     const { last, base } = this.#writer;
     if (last === undefined) return 0;
     if (base === undefined) return Infinity;
     const bytesRatio = (last.totalBytes - base.totalBytes) / Math.max(base.bytes, baseMinBytes);
-    return Math.max(bytesRatio, (last.number - base.number) / basePiecesCount);
+    // Only a new base lets old objects expire.
+    const ageMs = Math.abs(this.#environment.clock.wallMs() - base.endMs);
+    const timeRatio = ageMs / (keepMs * limits.archiveBaseAgeRatio);
+    return Math.max(bytesRatio, timeRatio, (last.number - base.number) / basePiecesCount);
   }
 
   /** Whether no piece is likely to be stored soon. */
@@ -76,6 +84,8 @@ export class Shipper {
     const url = settings.store.name;
     const isKnown = state.hasWrittenTo(url);
     if (state.current.awaitsBase) return;
+    if (settings.claim && isKnown && !state.isCopy)
+      this.#environment.logger.warn({ url }, spentClaimText);
     const needsStore = isNew || this.#writer.mayClaim || (isKnown && state.current.isReplaced);
     const timeout = new AbortController();
     const timer = this.#environment.clock.after(limits.archiveStartMaxMs, () => {
@@ -84,6 +94,8 @@ export class Shipper {
     try {
       await this.#writer.connect(timeout.signal);
     } catch (error) {
+      // The first attempt reports it.
+      if (error instanceof CopyRefusal) return;
       // Keys that have worked may expire, and that must not keep the database down.
       const isMistake =
         error instanceof ArchiveRefusal || (!isKnown && hasCode(error, "BADCONFIG"));
@@ -124,21 +136,25 @@ export class Shipper {
   }
 
   /** Lets a base that is under way finish. A process that never runs for long needs that. */
-  async finishBase(endMs: number): Promise<void> {
+  async finishBase(endMs: number, hasSuccessor: boolean): Promise<void> {
     const { clock } = this.#environment;
     const isBusy = (): boolean =>
-      this.#bases.isRunning || (this.base === undefined && this.#bases.canBegin);
-    const isWell = (): boolean => !this.isStuck && this.#parts.node.failure === undefined;
-    while (isBusy() && isWell() && clock.monotonicMs() < endMs) await delay(clock, pollMs);
+      this.#bases.isRunning || this.#isBaseDue || (this.base === undefined && this.#bases.canBegin);
+    // Without any base, no write can be restored. So the last process waits through failures.
+    const isWorthIt = (): boolean => !this.isStuck || (!hasSuccessor && this.base === undefined);
+    const canGoOn = (): boolean =>
+      !this.#stop.signal.aborted && this.#parts.node.failure === undefined;
+    while (isBusy() && isWorthIt() && canGoOn() && clock.monotonicMs() < endMs)
+      await delay(clock, pollMs);
     this.#phase = "stopping";
     this.#bases.abort();
   }
 
-  /** Sends the rest of a closed log, and then `closed`. */
-  async close(maxMs: number): Promise<void> {
+  /** Sends the rest of a closed log, and then `closed`, unless a successor goes on. */
+  async close(maxMs: number, hasSuccessor: boolean): Promise<void> {
     const closed = new TrubaError("STOPPED", "the node stopped before its writes were archived");
     const timer = this.#environment.clock.after(maxMs, () => this.stop(closed), true);
-    this.#phase = "closing";
+    this.#phase = hasSuccessor ? "handover" : "closing";
     this.#writer.checkSoon();
     this.#failuresCount = 0;
     this.wake();
@@ -161,11 +177,16 @@ export class Shipper {
       const waitMs = this.#triedAtMs + this.#pauseMs - this.#environment.clock.monotonicMs();
       if (waitMs > 0) await this.#sleep(waitMs);
       else await this.#attempt(signal).catch((error: unknown) => this.#noteFailure(error));
-      if (this.#shipped?.header.kind === "closed") return;
-      // Other processes may be waiting for the directory, so an outage must not use up the time.
-      if (this.#phase === "closing" && this.#failuresCount >= limits.archiveCloseAttemptsCount)
-        return;
+      if (this.#isDone) return;
     }
+  }
+
+  get #isDone(): boolean {
+    if (this.#phase !== "handover") return this.#shipped?.header.kind === "closed";
+    // The successor waits for the directory, and sends the rest. So an outage must not hold it up.
+    const cursor = this.#writer.last?.cursor;
+    const isSent = cursor !== undefined && !isBefore(cursor, this.#parts.node.wal.durableEnd);
+    return isSent || this.#failuresCount >= limits.archiveHandoverAttemptsCount;
   }
 
   /** The time from the last attempt to the next. */
@@ -173,8 +194,12 @@ export class Shipper {
     const { settings, node } = this.#parts;
     const shipped = this.#shipped;
     const cursor = this.#writer.last?.cursor;
-    if (this.#failuresCount > 0) return retryDelayMs(this.#failuresCount);
-    if (this.#phase === "closing" || shipped === undefined || cursor === undefined) return 0;
+    const isClosed = this.#phase === "closing" || this.#phase === "handover";
+    if (this.#failuresCount > 0) {
+      const maxMs = isClosed ? limits.archiveCloseRetryMaxMs : Infinity;
+      return Math.min(retryDelayMs(this.#failuresCount), maxMs);
+    }
+    if (isClosed || shipped === undefined || cursor === undefined) return 0;
     const hasBase = this.base !== undefined;
     // A base begins at a new piece, and the first one counts only with another.
     if (shipped.isFull || this.#isBaseDue || hasBase !== shipped.hasBase) return 0;
@@ -201,9 +226,10 @@ export class Shipper {
         this.#wake = undefined;
         resolve();
       };
-      // A script that ends without `close` still archives its last writes.
-      const keepsAlive = this.#hasEntries && this.failure === undefined;
       const { clock } = this.#environment;
+      // A script that ends without `close` still archives its last writes, with the same patience.
+      const failingMs = clock.monotonicMs() - this.#failingSinceMs;
+      const keepsAlive = this.#hasEntries && failingMs < limits.archiveCloseMaxMs;
       const timer = maxMs < Infinity ? clock.after(maxMs, wake, keepsAlive) : undefined;
       this.#wake = wake;
     });
@@ -220,6 +246,7 @@ export class Shipper {
       logger.info({ url: this.#parts.settings.store.name }, "the archive is being written again");
     this.failure = undefined;
     this.#failuresCount = 0;
+    this.#failingSinceMs = Infinity;
     for (const waiter of this.#waiters) this.#maybeAnswer(waiter);
     if (this.#isBaseDue) this.#beginBase(piece);
   }
@@ -242,6 +269,7 @@ export class Shipper {
     const error = asError(thrown);
     const facts = { url: settings.store.name };
     this.failure = error;
+    this.#failingSinceMs = Math.min(this.#failingSinceMs, this.#triedAtMs);
     this.#triedAtMs = clock.monotonicMs();
     backlog.storeLag();
     if (!isOperational(error)) {

@@ -6,9 +6,10 @@ import { join, relative } from "node:path";
 import { test } from "node:test";
 import { SimulatedClock } from "../../../simulator/simulated-clock.ts";
 import { systemError } from "../../../src/base/errors.ts";
-import { NodeFileSystem } from "../../../src/base/files/node-file-system.ts";
+import { LogThread } from "../../../src/base/files/log-thread.ts";
 import { limits } from "../../../src/base/limits.ts";
 import { openStore } from "../../../src/base/objects/open-store.ts";
+import { StoreThread } from "../../../src/base/objects/store-thread.ts";
 import { SystemClock } from "../../../src/base/time/system-clock.ts";
 import { callsOf, keysOf } from "../../contract/object-store.ts";
 import { Gate } from "../../support/checks.ts";
@@ -23,7 +24,7 @@ test("only create makes files, which are private and whose names are synced", po
   const store = openStore({ url: join(folder.path, "a") }, clock);
   for (const call of callsOf(store).slice(1)) await call();
   assert.deepEqual(await fs.readdir(folder.path), []);
-  const { mock } = t.mock.method(NodeFileSystem.prototype, "syncDirectory");
+  const { mock } = t.mock.method(LogThread.prototype, "syncDirectory");
   await store.create("log/1", bytes);
   const synced = mock.calls.map((call) => relative(folder.path, call.arguments[0]));
   assert.deepEqual([...new Set(synced)], ["", "a", "a/log"]);
@@ -88,27 +89,29 @@ test("a path that is a file, and an oversized object, are refused", posix, async
 test("a failed write names its cause, and leaves no file", async (t) => {
   using folder = new TemporaryDirectory();
   const store = openStore({ url: folder.path }, clock);
-  await using file = await fs.open(join(folder.path, "file"), "w");
-  const { mock } = t.mock.method(Object.getPrototypeOf(file) as typeof file, "write");
+  const { mock } = t.mock.method(StoreThread.prototype, "write");
   for (const [cause, code, message] of [
     ["ENOSPC", "NOCONNECTION", /its disk is full/],
     ["EIO", "NOCONNECTION", /EIO/],
     ["EACCES", "BADCONFIG", /permission is denied/],
     ["EROFS", "BADCONFIG", /read-only/],
   ] as const) {
-    mock.mockImplementationOnce(() => Promise.reject(systemError(cause, "write")));
+    mock.mockImplementationOnce(async (path) => {
+      await fs.writeFile(path, "o");
+      throw systemError(cause, "write");
+    });
     await assert.rejects(store.create("log/1", bytes), { code, message });
   }
   assert.deepEqual(await fs.readdir(join(folder.path, ".incomplete")), []);
   assert.equal(await store.create("log/1", bytes), true);
 });
 
-test("calls to a hung disk fail, and occupy only two threads", async (t) => {
+test("calls to a hung disk fail, and only two are under way", async (t) => {
   using folder = new TemporaryDirectory();
   const time = new SimulatedClock();
   const store = openStore({ url: folder.path }, time);
   const disk = new Gate();
-  const { mock } = t.mock.method(fs, "stat", () => disk.opened);
+  const { mock } = t.mock.method(StoreThread.prototype, "stat", () => disk.opened);
   const silent = { code: "NOCONNECTION", message: /has not answered for 120 s/ };
   for (let count = 0; count < 4; count++)
     await time.drive(assert.rejects(store.get("log/1"), silent), { maxMs: 200_000 });
@@ -117,6 +120,19 @@ test("calls to a hung disk fail, and occupy only two threads", async (t) => {
   const created = store.create("log/1", bytes);
   disk.open();
   assert.equal(await created, true);
+});
+
+test("the store's thread ends when it is idle, and starts again for the next call", async (t) => {
+  using folder = new TemporaryDirectory();
+  const time = new SimulatedClock();
+  const store = openStore({ url: folder.path }, time);
+  const { mock } = t.mock.method(LogThread.prototype, "stop");
+  await store.create("log/1", bytes);
+  assert.equal(mock.callCount(), 0);
+  time.advance(limits.storeThreadIdleMaxMs);
+  assert.equal(mock.callCount(), 1);
+  assert.deepEqual(await store.get("log/1"), bytes);
+  time.advance(limits.storeThreadIdleMaxMs);
 });
 
 test("a volume that was unmounted is an outage, and gets no objects in its place", async () => {

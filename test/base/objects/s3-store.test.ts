@@ -167,6 +167,52 @@ test("silence and an abort each end a request and its connection", async (t) => 
   assert.equal(clock.timerCount, 0);
 });
 
+test("a small request without a response is repeated on a new connection", async (t) => {
+  const { store, requests, clock } = await scripted(t, stored, () => {}, stored);
+  await store.create("log/1", bytes);
+  const created = store.create("log/2", bytes);
+  await until(() => requests.length === 2);
+  clock.advance(limits.storeRepeatAfterMs);
+  assert.equal(await created, true);
+  const [first, lost, repeated] = requests.map(({ socket }) => socket);
+  assert.deepEqual([lost === first, repeated === first], [true, false]);
+  await until(() => lost?.destroyed === true);
+  assert.equal(clock.timerCount, 0);
+});
+
+test("a slow store's first response counts after the repeat, and a large upload is sent once", async (t) => {
+  const waiting: (() => void)[] = [];
+  const { store, requests, clock } = await scripted(t, (request, response) => {
+    request.resume().on("end", () => waiting.push(() => stored(request, response)));
+  });
+  const created = [store.create("log/1", bytes), store.create("log/2", Buffer.alloc(1_000_000))];
+  await until(() => waiting.length === 2);
+  clock.advance(3 * limits.storeRepeatAfterMs);
+  await until(() => waiting.length === 3);
+  for (const respond of waiting.slice(0, 2)) respond();
+  assert.deepEqual(await Promise.all(created), [true, true]);
+  assert.deepEqual(
+    requests.slice(2).map(({ url }) => url),
+    ["/backups/shop/log/1"],
+  );
+});
+
+// The bucket "127" is the first label of the host.
+for (const [style, script, path] of [
+  ["the bucket's URL", [page([])], "/shop/log/1"],
+  ["a store's, by chance", [failure(403, "AccessDenied"), page([])], "/127/shop/log/1"],
+] as const)
+  test(`an endpoint that begins with the bucket works if it is ${style}`, async (t) => {
+    const { place, clock, requests } = await scripted(t, answer(503), ...script, stored);
+    const store = openStore({ ...place, url: "s3://127/shop" }, clock, {});
+    await assert.rejects(store.create("log/1", bytes), { code: "NOCONNECTION" });
+    for (let count = 0; count < 2; count++) assert.equal(await store.create("log/1", bytes), true);
+    assert.deepEqual(
+      requests.slice(1 + script.length).map(({ url }) => url),
+      [path, path],
+    );
+  });
+
 test("slow transfers outlast the limit of silence", async (t) => {
   const { store, script, clock } = await scripted(t);
   // At this rate, the largest socket buffers drain within the limit.

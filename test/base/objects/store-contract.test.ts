@@ -1,10 +1,11 @@
 /** The contract of the stores that need no server. test/processes/backup/ has S3. */
-import { promises as fs } from "node:fs";
 import type { TestContext } from "node:test";
 import { SimulatedStore } from "../../../simulator/simulated-store.ts";
 import { systemError } from "../../../src/base/errors.ts";
+import { LogThread } from "../../../src/base/files/log-thread.ts";
 import type { ObjectStore } from "../../../src/base/objects/object-store.ts";
 import { openStore } from "../../../src/base/objects/open-store.ts";
+import { StoreThread } from "../../../src/base/objects/store-thread.ts";
 import { SystemClock } from "../../../src/base/time/system-clock.ts";
 import { objectStoreContract } from "../../contract/object-store.ts";
 import { TemporaryDirectory } from "../../support/resources.ts";
@@ -17,8 +18,13 @@ objectStoreContract("simulated", () => {
 
 objectStoreContract("a directory", inDirectory);
 
+objectStoreContract("a directory where threads are not allowed", (t) => {
+  t.mock.method(LogThread, "start", () => Promise.reject(new Error("access denied")));
+  return inDirectory(t);
+});
+
 objectStoreContract("a directory without hard links", (t) => {
-  t.mock.method(fs, "link", () => Promise.reject(systemError("EPERM", "link")));
+  t.mock.method(StoreThread.prototype, "link", () => Promise.reject(systemError("EPERM", "link")));
   return inDirectory(t);
 });
 

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { resolve } from "node:path";
 import { suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";
+import { onProcessExit } from "../../../src/base/process-exit.ts";
 import { VirtualClock } from "../../../src/base/time/virtual-clock.ts";
 import { archiveOptions } from "../../../src/cli/config/archive-options.ts";
 import { loadConfiguration } from "../../../src/cli/config/configuration.ts";
@@ -20,7 +21,12 @@ suite("the archive's configuration", () => {
     assert.equal(store.name, resolve("data-archive"));
     const times = { everyMs: 10, keepMs: 3_600_000, backupEveryMs: 1_000 };
     const switches = { restore: true, claim: true, singleWriter: false };
-    assert.deepEqual(settings, { ...times, ...switches, onWaiting: undefined });
+    assert.deepEqual(settings, {
+      ...times,
+      ...switches,
+      onWaiting: undefined,
+      onExit: onProcessExit,
+    });
   });
 
   test("refuses values out of range, conflicts and keys in a URL", () => {

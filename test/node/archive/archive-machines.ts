@@ -5,6 +5,7 @@ import { SimulatedClock } from "../../../simulator/simulated-clock.ts";
 import { SimulatedFileSystem } from "../../../simulator/simulated-file-system.ts";
 import { type CallFate, SimulatedStore } from "../../../simulator/simulated-store.ts";
 import { must } from "../../../src/base/assert.ts";
+import type { Inode } from "../../../src/base/files/file-system.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { NodeNetwork } from "../../../src/base/network/node-network.ts";
 import { SeededRandom } from "../../../src/base/seeded-random.ts";
@@ -89,6 +90,7 @@ export class Machine {
   log = "";
   fateOf: SimulatedStore["fateOf"] = healthy;
   ignoresCondition = false;
+  storeName: string | undefined;
   requestsCount = 0;
   readonly #site: Site;
   #clock: ProcessClock;
@@ -124,6 +126,7 @@ export class Machine {
     const { clock, objects } = this.#site;
     const store = new SimulatedStore(clock, { objects, client: this.#clock });
     store.ignoresCondition = this.ignoresCondition;
+    Object.assign(store, { name: this.storeName ?? store.name });
     store.fateOf = (call) => {
       this.requestsCount++;
       return this.fateOf(call);
@@ -162,6 +165,13 @@ export class Machine {
   copy(): Machine {
     const copy = this.#site.machine(this.files.clone());
     copy.kill();
+    return copy;
+  }
+
+  /** Like `cp -a`. */
+  copyFiles(inode: Inode = { number: "3", birthMs: 2 }): Machine {
+    const copy = this.copy();
+    copy.files.inode = inode;
     return copy;
   }
 

@@ -33,6 +33,33 @@ suite("the bases of an archive", () => {
     assert.ok([1, 2].includes(site.keys("bases").length - count), "the data is 15 segments");
   });
 
+  test("a database without writes keeps no object much older than keep", async () => {
+    const site = new Site();
+    const keepMs = 100_000;
+    const machine = await site.running({ keepMs });
+    const firstMs = await site.moment();
+    await site.pass(keepMs / 2 - 2_000);
+    assert.equal(site.keys("bases").length, 1);
+    for (let count = 0; count < 40; count++) {
+      await site.pass(keepMs / 10);
+      assert.ok(site.clock.wallMs() - must(site.pieces[0]).timeMs < 1.6 * keepMs);
+      assert.ok(site.keys("bases").length <= 4);
+    }
+    await assert.rejects(site.restore(firstMs), { code: "BADVALUE" });
+    assert.deepEqual(await site.restoredTasks(site.clock.wallMs() - keepMs), [1]);
+    assert.equal(machine.log, "");
+  });
+
+  test("a short script makes the base that is due by its age", async () => {
+    const site = new Site();
+    const machine = await site.running();
+    await machine.stop();
+    await site.pass(limits.archiveKeepMs);
+    machine.fateOf = () => ({ answerMs: 100 });
+    await (await machine.start()).stop();
+    assert.deepEqual([site.keys("bases").length, machine.log], [2, ""]);
+  });
+
   test("a slow base is not cancelled, pieces pass it, and a manual backup waits for it", async () => {
     const site = new Site();
     const machine = await site.running({ tuning: often });

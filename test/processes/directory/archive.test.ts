@@ -1,5 +1,6 @@
 /** The archive with real processes: scripts, takeovers, the shell and `truba serve`. */
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
 import { once } from "node:events";
 import * as fs from "node:fs";
 import { createServer } from "node:net";
@@ -12,6 +13,7 @@ import { eventually, refusal } from "../../support/checks.ts";
 import { textOf } from "../../support/processes/client.ts";
 import { Program } from "../../support/processes/library-program.ts";
 import { begin, notBuilt, run, runServe, ServerProcess } from "../../support/processes/program.ts";
+import { S3Server, noS3, s3Keys } from "../../support/processes/s3-server.ts";
 import { freePort } from "../../support/resources.ts";
 import { byRound } from "../../support/round.ts";
 
@@ -65,6 +67,63 @@ suite("programs with an archive", { skip: notBuilt }, () => {
       assert.equal(await outputOf(push), "");
       assert.equal(await place.archivedTasks(), 3);
     });
+
+  test("a script that calls process.exit says so if its writes are not archived", async () => {
+    using place = new Place();
+    for (const [wait, expected] of [
+      ["await db.archived();", /^$/],
+      ["", /the writes since \S+ are not archived.*db\.close\(\)/s],
+    ] as const) {
+      await using script = place.script({}, `${push}${wait}process.exit(0);`);
+      assert.equal((await script.ended).code, 0);
+      assert.match(script.text, expected);
+    }
+  });
+
+  for (const store of ["a directory", "SeaweedFS"])
+    test(
+      `writes reach ${store} while Node's thread pool is blocked`,
+      { skip: store === "SeaweedFS" && noS3 },
+      async () => {
+        using place = new Place();
+        await using s3 = store === "SeaweedFS" ? await S3Server.start() : undefined;
+        const credentialsFile = join(place.path, "keys");
+        const { accessKeyId, secretAccessKey } = s3Keys.writer;
+        fs.writeFileSync(
+          credentialsFile,
+          `[default]\naws_access_key_id=${accessKeyId}\naws_secret_access_key=${secretAccessKey}`,
+        );
+        const archive = s3 && { url: await s3.bucket(), endpoint: s3.endpoint, credentialsFile };
+        execFileSync("mkfifo", [join(place.path, "pipe")]);
+        // A minute later, the node reads its keys again, and checks that its base still exists.
+        const text = `await db.archived();
+          const { open: openFile } = await import("node:fs");
+          for (let count = 0; count < 64; count++) openFile("pipe", () => {});
+          const now = Date.now;
+          Date.now = () => now() + 70_000;
+          ${push} await db.archived({ timeout: "20s" }); console.log("archived");`;
+        await using script = place.script(archive ? { archive } : {}, text);
+        assert.ok(await script.says(/^archived/m), script.text);
+        await script.end("SIGKILL");
+      },
+    );
+
+  test("a copy of the files needs a claim, and a renamed directory does not", async () => {
+    using place = new Place();
+    await (await place.open()).close();
+    fs.renameSync(place.data, join(place.path, "renamed"));
+    execFileSync("cp", ["-a", "renamed", "data"], { cwd: place.path });
+    const wait = `await db.archived().catch(({ message }) => console.log(message));`;
+    await using copy = place.script({}, push + wait);
+    assert.equal((await copy.ended).code, 0);
+    assert.equal(copy.said(/(data is a copy of the directory)/g).length, 2, copy.text);
+    await using original = await place.open({}, "renamed");
+    await original.archived();
+    await original.close();
+    assert.equal(await place.archivedTasks(), 0);
+    await (await place.open({ archive: { url: place.url, claim: true } })).close();
+    assert.equal(await place.archivedTasks(), 1);
+  });
 
   test("a script that closes during archived() sees its rejection before it exits", async () => {
     using place = new Place();
@@ -151,13 +210,26 @@ suite("programs with an archive", { skip: notBuilt }, () => {
     await (await place.open()).close();
     for (const name of fs.readdirSync(join(place.url, "parts")))
       fs.writeFileSync(join(place.url, "parts", name), "damaged");
-    const words = "recover --data data --to new --with archive".split(" ");
-    const { code, stderr } = await run(words, { directory: place.path });
-    assert.equal(code, 1);
-    assert.match(
-      stderr,
-      /cannot use the archive .*without it:\n  truba recover --data data --to new\n/,
-    );
+    const advised = "recover --data data --to new --without-archive";
+    for (const more of ["", " --with archive"]) {
+      const words = `recover --data data --to new${more}`.split(" ");
+      const { code, stderr } = await run(words, { directory: place.path });
+      assert.equal(code, 1);
+      assert.match(
+        stderr,
+        new RegExp(`cannot use the archive .*without it:\n  truba ${advised}\n`),
+      );
+    }
+    assert.match((await place.shell(advised)).stdout, /--without-archive --accept-data-loss/);
+  });
+
+  test("recover does not add the original's archive to a copy that has served", async () => {
+    using place = new Place();
+    await (await place.open()).close();
+    fs.cpSync(place.data, join(place.path, "trial"), { recursive: true });
+    await (await place.open({ archive: undefined }, "trial")).close();
+    place.setStore("down");
+    assert.match((await place.shell("recover --data trial --to new")).stdout, /dry run/);
   });
 });
 
@@ -181,6 +253,17 @@ suite("truba serve with an archive", { skip: notBuilt }, () => {
     const { code, stderr } = await server.end("SIGTERM");
     assert.equal(code, 0);
     assert.match(stderr, /the writes since \S+ are not archived/);
+  });
+
+  test("with restore, a stop that leaves writes out of the archive exits with 1", async () => {
+    using place = new Place();
+    await using server = await place.serve("--archive-restore", "--shutdown-seconds", "3");
+    place.setStore("down");
+    using client = await server.connect();
+    await client.call(...pushWords);
+    const { code, stderr } = await server.end("SIGTERM");
+    assert.equal(code, 1);
+    assert.match(stderr, /^truba: NOTARCHIVED: the writes since \S+ are not archived/m);
   });
 
   test("a store that never answers does not make the stop time out", async () => {

@@ -8,14 +8,15 @@
  */
 import assert from "node:assert/strict";
 import { type ChildProcess, spawn } from "node:child_process";
+import { createHash } from "node:crypto";
 import { once } from "node:events";
 import { existsSync, rmSync, writeFileSync } from "node:fs";
 import { type IncomingMessage, type ServerResponse, createServer, request } from "node:http";
 import { delimiter, join } from "node:path";
 import { pipeline } from "node:stream";
-import { AwsClient } from "aws4fetch";
 import type { ObjectStore } from "../../../src/base/objects/object-store.ts";
 import { openStore } from "../../../src/base/objects/open-store.ts";
+import { signedHeaders } from "../../../src/base/objects/s3-signature.ts";
 import { SystemClock } from "../../../src/base/time/system-clock.ts";
 import { eventually } from "../checks.ts";
 import { TemporaryDirectory, freePort, listenLocally } from "../resources.ts";
@@ -45,7 +46,7 @@ export class S3Server implements AsyncDisposable {
   readonly #folder = new TemporaryDirectory();
   readonly #proxy = createServer((incoming, outgoing) => this.#forward(incoming, outgoing));
   readonly #port: number;
-  readonly #admin: AwsClient;
+  readonly #adminKeys: typeof s3Keys.admin;
   readonly #child: ChildProcess;
   readonly #kill = (): void => void this.#child.kill("SIGKILL");
   #proxyPort = 0;
@@ -57,7 +58,7 @@ export class S3Server implements AsyncDisposable {
     const keys = program === "weed" ? s3Keys.admin : s3Keys.writer;
     this.#port = port;
     this.directEndpoint = `http://127.0.0.1:${port}`;
-    this.#admin = new AwsClient({ ...keys, service: "s3", retries: 0 });
+    this.#adminKeys = keys;
     const words = program === "weed" ? prepareWeed(cwd, port) : rcloneWords(port);
     const env = { PATH: process.env["PATH"], HOME: cwd, TMPDIR: cwd };
     this.#child = spawn(program, words.split(/\s+/), {
@@ -145,8 +146,13 @@ export class S3Server implements AsyncDisposable {
   }
 
   async #maybePut(path: string, body = ""): Promise<boolean> {
-    const url = `${this.directEndpoint}/${path}`;
-    const answer = await this.#admin.fetch(url, { method: "PUT", body }).catch(() => undefined);
+    const url = new URL(`${this.directEndpoint}/${path}`);
+    const bodyHash = createHash("sha256").update(body).digest("hex");
+    const headers = signedHeaders(
+      { method: "PUT", url, headers: {}, bodyHash },
+      { keys: this.#adminKeys, region: "us-east-1", wallMs: Date.now() },
+    );
+    const answer = await fetch(url, { method: "PUT", headers, body }).catch(() => undefined);
     await answer?.arrayBuffer();
     return answer?.ok === true;
   }

@@ -91,6 +91,7 @@ export function addBackupCommands(program: Command): void {
     .requiredOption("-d, --data <DIR>", "data directory of a stopped node; never modified")
     .requiredOption("--to <DIR>", "empty directory for the recovered data")
     .option("--with <FILE...>", "backups, archives, or data directories of other surviving nodes")
+    .option("--without-archive", "do not use the archive that the directory names", false)
     .option(
       "--empty-partitions <LIST>",
       "give up these partitions, which no survivor has, and start them empty: 2,5",

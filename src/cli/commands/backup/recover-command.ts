@@ -10,6 +10,7 @@ export interface RecoverFlags extends ConnectionFlags, ShapeFlags, Omit<ArchiveF
   readonly data: string;
   readonly to: string;
   readonly with?: readonly string[];
+  readonly withoutArchive?: boolean;
   readonly emptyPartitions?: string | undefined;
   readonly listDamaged: boolean;
   readonly acceptDataLoss: boolean;
@@ -20,6 +21,7 @@ const printedFlags = [
   "data",
   "to",
   "with",
+  "withoutArchive",
   "archiveEndpoint",
   "archiveRegion",
   "archiveCredentialsFile",

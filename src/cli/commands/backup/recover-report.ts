@@ -13,18 +13,29 @@ import { listenText, shapeOf, shareText } from "./restore-shape.ts";
 const claimText =
   "To continue its archive, start it once with --archive-claim (claim: true in the library).\n";
 
+interface Sources {
+  readonly members: readonly OldMember[];
+  /** Whether the directory names an archive. */
+  readonly hasArchive: boolean;
+  /** The archives that were read. */
+  readonly archives: readonly string[];
+}
+
 export function reportText(
   recovery: Recovery,
   flags: RecoverFlags,
-  { members, hasArchive }: { readonly members: readonly OldMember[]; readonly hasArchive: boolean },
+  { members, hasArchive, archives }: Sources,
 ): string {
   const isAlone = members.length <= 1;
+  const hasOthers = archives.length + (flags.with?.length ?? 0) > 0;
   const sections = [
     planText(recovery, isAlone ? [] : members),
     cutText(recovery),
     damageText(recovery, flags),
     lossText(recovery),
-    flags.acceptDataLoss ? doneText(recovery, flags, isAlone) : dryRunText(flags, isAlone),
+    flags.acceptDataLoss
+      ? doneText(recovery, flags, isAlone)
+      : dryRunText(flags, { isAlone, hasOthers }),
     flags.acceptDataLoss && hasArchive ? claimText : "",
   ];
   return sections.filter((text) => text !== "").join("\n");
@@ -96,8 +107,11 @@ Create the lost queues and schedules again. ${kept} are kept.
 `;
 }
 
-function dryRunText(flags: RecoverFlags, isAlone: boolean): string {
-  const source = flags.with?.length ? "another backup" : "an archive or a backup";
+function dryRunText(
+  flags: RecoverFlags,
+  { isAlone, hasOthers }: Record<"isAlone" | "hasOthers", boolean>,
+): string {
+  const source = hasOthers ? "another backup" : "an archive or a backup";
   const advice = isAlone
     ? `If you have ${source}, even an old one, add it with --with: it supplies only what is missing.`
     : `Writes missing from the sources above will be lost.

@@ -8,6 +8,7 @@ import { unusedSibling } from "../../../base/advised-commands.ts";
 import { TrubaError, errorText, systemErrorCode } from "../../../base/errors.ts";
 import { lockForReading, type ReadLock } from "../../../base/ownership/read-lock.ts";
 import { shown } from "../../../base/shown-value.ts";
+import { type StoredState, copiedText } from "../../../node/archive/archive-state.ts";
 import type { StoppedDirectory } from "../../../node/backup/folder-backup.ts";
 import { newestIdentity, recoverCluster } from "../../../node/backup/recover.ts";
 import { RecoveryRefusal } from "../../../node/backup/recovery-refusal.ts";
@@ -56,6 +57,9 @@ async function recover(flags: CheckedFlags, progress: RecoverProgress): Promise<
   const environment = systemEnvironment();
   const archives = flags.with.filter(isArchivePlace);
   const local = flags.with.filter((other) => !archives.includes(other));
+  const own = storedArchive(environment, flags.data);
+  if (own !== undefined && holdsOwnWrites(own) && archives.length === 0 && !flags.withoutArchive)
+    archives.push(own.url);
   const files = local.filter((other) => !statSync(other).isDirectory()).map(backupPath);
   const paths = local.filter((other) => !files.includes(other));
   mustDiffer([flags.data, ...paths]);
@@ -87,8 +91,12 @@ async function recover(flags: CheckedFlags, progress: RecoverProgress): Promise<
   });
   progress.finish();
   printWarnings([...recovery.warnings, ...members.flatMap(warningsOf)].map(cellText));
-  const hasArchive = storedArchive(environment, folder.path) !== undefined;
-  return reportText(recovery, flags, { members, hasArchive });
+  return reportText(recovery, flags, { members, hasArchive: own !== undefined, archives });
+}
+
+/** Otherwise the archive has the writes of another directory, which must not be mixed with these. */
+function holdsOwnWrites({ awaitsBase, isReplaced, gap }: StoredState): boolean {
+  return !awaitsBase && !isReplaced && gap !== copiedText;
 }
 
 function withNextCommand(error: unknown, flags: CheckedFlags): unknown {
@@ -108,11 +116,19 @@ function withNextCommand(error: unknown, flags: CheckedFlags): unknown {
   const { remedy } = error;
   const change =
     "without" in remedy
-      ? { with: flags.with.filter((path) => path !== remedy.without) }
+      ? withoutSource(flags, remedy.without)
       : { emptyPartitions: remedy.emptyPartitions.join() || undefined };
   const lead = "without" in remedy ? "; to go on without it" : "";
   const exitCode = error.code.startsWith("BAD") ? badUsageExitCode : 1;
   return new CommandFailure(`${text}${lead}:\n${recoverLine({ ...flags, ...change })}`, exitCode);
+}
+
+/** Without a given archive, the directory's own would take its place, and is often the same. */
+function withoutSource(flags: CheckedFlags, source: string): Partial<RecoverFlags> {
+  const others = flags.with.filter((path) => path !== source);
+  const isArchive = isArchivePlace(source) || !flags.with.includes(source);
+  const hasOwn = storedArchive(systemEnvironment(), flags.data) !== undefined;
+  return { with: others, withoutArchive: flags.withoutArchive === true || (isArchive && hasOwn) };
 }
 
 function partitionList(given: string | undefined): number[] {
