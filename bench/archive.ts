@@ -4,14 +4,16 @@
  *     node --import tsx bench/archive.ts [--only jobs,backlog] [--stores directory,SeaweedFS]
  *         [--rounds 5] [--quick]
  *
- * Fails if a restored value is wrong, or if the backlog needs more than 512 MiB.
+ * The parts `busy` and `export` run only if they are named. It fails if a restored value is wrong,
+ * if a backlog or an export needs more than 512 MiB, or if a busy pool delays the archive by 2 s.
  */
 import assert from "node:assert/strict";
-import { randomUUID } from "node:crypto";
-import { mkdtempSync, rmSync } from "node:fs";
+import { randomUUID, scrypt } from "node:crypto";
+import { mkdtempSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
+import { monitorEventLoopDelay } from "node:perf_hooks";
 import { setTimeout as sleep } from "node:timers/promises";
-import { parseArgs } from "node:util";
+import { parseArgs, promisify } from "node:util";
 import { must } from "../src/base/assert.ts";
 import type { Truba } from "../src/index.ts";
 import { loadLibrary } from "../test/support/build.ts";
@@ -38,8 +40,8 @@ const { values: flags } = parseArgs({
 });
 const rounds = positive("rounds", flags.rounds ?? (flags.quick ? "1" : "5"));
 const [seconds, backlogCount] = flags.quick ? [0.5, 10_000] : [6, 500_000];
-const parts = { jobs: jobsTable, backlog: backlogTable };
-const names = chosen("only", flags.only, parts);
+const parts = { jobs: jobsTable, backlog: backlogTable, busy: busyTable, export: exportTable };
+const names = chosen("only", flags.only ?? "jobs,backlog", parts);
 const stores = chosen("stores", flags.stores, { directory: true, SeaweedFS: true });
 const limitBytes = 512 * 2 ** 20;
 const { open, connect } = await loadLibrary();
@@ -217,6 +219,83 @@ async function backlogTable(): Promise<Table> {
   const phases = ["Pushing 2 GB", "`truba backup`", "`truba restore`"];
   const table = [["Archive", ...phases.flatMap((phase) => [phase, "Its peak RSS"])]];
   for (const store of ["none", ...stores]) table.push(await backlog(store));
+  return table;
+}
+
+/** 32 jobs at a time keep Node's thread pool busy, while 200 other tasks a second are pushed. */
+async function busyRow(store: string): Promise<string[]> {
+  progress(`a busy thread pool with the archive ${store}`);
+  const folder = mkdtempSync(join(arena.directory, "busy-"));
+  const side = await embedded(join(folder, "data"), await archiveOf(store, folder), true);
+  const [hashes, mails] = [side.db.queue("hashes"), side.db.queue("mails")];
+  await Promise.all([hashes.create(), mails.create()]);
+  await hashes.pushMany(Array.from({ length: 1_000 }, () => "password"));
+  await side.archived();
+  const hash = promisify<string, string, number, object, Buffer>(scrypt);
+  const worker = hashes.work({ concurrency: 32 }, async (task) => {
+    await hash(task.text(), "salt", 64, { N: 65_536, maxmem: 2 ** 27 });
+    await hashes.push("password");
+  });
+  const delays = monitorEventLoopDelay({ resolution: 1 });
+  const lags: number[] = [];
+  delays.enable();
+  // Once a minute, the node also checks that its base exists.
+  for (const endMs = performance.now() + 12_000 * seconds; performance.now() < endMs;) {
+    await mails.pushMany(Array.from({ length: 10 }, (_, at) => orderOf(10 * lags.length + at)));
+    lags.push(await side.lagSeconds());
+    await sleep(50);
+  }
+  delays.disable();
+  await worker.stop();
+  await side.close();
+  rmSync(folder, { recursive: true });
+  const lag = percentile(new Float64Array(lags).toSorted(), 0.99);
+  if (lag >= 2) process.exitCode = 1;
+  return [
+    store,
+    ranged([lag], "s"),
+    ranged([Math.max(...lags)], "s"),
+    ranged([delays.percentile(99) / 1e6], "ms"),
+  ];
+}
+
+async function busyTable(): Promise<Table> {
+  const table = [["Archive", "p99 of the lag", "Greatest lag", "p99 of the event loop's delay"]];
+  for (const store of stores) table.push(await busyRow(store));
+  return table;
+}
+
+/** The backlog goes from a server into a directory, and from there into another server. */
+async function exportTable(): Promise<Table> {
+  const folder = mkdtempSync(join(arena.directory, "export-"));
+  const [file, data] = [join(folder, "export.jsonl"), join(folder, "data")];
+  const valueOf = numberedValues(4_000);
+  const limited = ["--max-memory", `${limitBytes}`];
+  const [source, target] = [
+    await served("", undefined, limited),
+    await served("", undefined, limited),
+  ];
+  await times(backlogCount, (index) => source.db.queue("default").push(valueOf(index)));
+  const table = [["Command", "Time", "File", "Its peak RSS", "The server's"]];
+  for (const [name, side] of [
+    ["export", source],
+    ["import"],
+    ["export"],
+    ["import", target],
+  ] as const) {
+    const place = side ? ["--address", `127.0.0.1:${side.server.port}`] : ["--data", data];
+    progress(`${name} ${place[0]}`);
+    const { seconds: took, peakBytes } = await command(source.server, name, file, ...place);
+    const peaks = [peakBytes, ...(side ? [residentBytes(side.server.pid).peak] : [])];
+    if (peaks.some((bytes) => bytes > limitBytes)) process.exitCode = 1;
+    const [own = "", servers = ""] = peaks.map((bytes) => ranged([bytes / 2 ** 20], "MiB"));
+    const size = ranged([statSync(file).size / 1e9], "GB");
+    table.push([`\`${name} ${place[0]}\``, ranged([took], "s"), size, own, servers]);
+  }
+  await checkRestored(data, valueOf);
+  assert.equal((await target.db.queue("default").count()).waiting, backlogCount);
+  for (const side of [source, target]) await side.close();
+  rmSync(folder, { recursive: true });
   return table;
 }
 

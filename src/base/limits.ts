@@ -945,6 +945,16 @@ export const limits = {
   /** The interval between its lines of progress, if standard error is not a terminal. */
   recoverProgressEveryMs: 2_000,
 
+  // Export and import
+  /** Maximum size of a line of an import. */
+  exportLineMaxBytes: 134_217_728,
+
+  // Export and import (internal)
+  /** An export is written, and an import is read, in pieces of this size. */
+  exportChunkBytes: 262_144,
+  /** How many records an export reads at once. Each may have a megabyte. */
+  exportReadsCount: 32,
+
   // The archive
   /** Default time between two uploads of the log. */
   archiveEveryMs: 1_000,

@@ -1,4 +1,5 @@
 /** `--data`: joins a shared data directory, or serves an unused one while the command runs. */
+import { existsSync, readdirSync } from "node:fs";
 import { consoleLogger } from "../base/console-logger.ts";
 import { TrubaError, errorText } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
@@ -10,23 +11,20 @@ import { SharedFolder, type Ownership } from "../node/shared-folder.ts";
 import { CommandFailure, noConnectionExitCode } from "./command-failure.ts";
 import { findDataDirectory } from "./commands/data-directory.ts";
 import type { FolderConnection } from "./connection-flags.ts";
+import { pathArgument } from "./path-argument.ts";
 import { systemEnvironment } from "./system-environment.ts";
 
-/** Throws CommandFailure. */
-export async function joinFolder(given: string): Promise<FolderConnection> {
-  const { path, identity } = findDataDirectory(given);
-  if (identity instanceof TrubaError) throw new CommandFailure(identity.message);
-  if (identity.membership !== undefined || identity.log !== undefined) {
-    const what =
-      identity.log === undefined
-        ? "belongs to a cluster member"
-        : "is the cache of a PostgreSQL log";
-    throw new CommandFailure(`${path} ${what}; connect to a running node with --address`);
-  }
+/** With `isImport`, the directory may be new. Throws CommandFailure. */
+export async function joinFolder(given: string, isImport = false): Promise<FolderConnection> {
+  const path = pathArgument("--data", given);
+  const isNew =
+    isImport && (!existsSync(path) || readdirSync(path).every((name) => name === "lost+found"));
+  if (!isNew) mustBeStandalone(given);
   const directory = new SharedDirectory(path);
   const environment = systemEnvironment();
   const options = {
-    walSegmentBytes: limits.walSegmentMinBytes,
+    // Other commands write little.
+    walSegmentBytes: isImport ? undefined : limits.walSegmentMinBytes,
     memory: { maxBytes: undefined, machineBytes: machineBytes() },
   };
   const own = async (folder: SharedFolder) =>
@@ -44,6 +42,15 @@ export async function joinFolder(given: string): Promise<FolderConnection> {
     const exitCode = error.code === "DATALOCKED" ? noConnectionExitCode : 1;
     throw new CommandFailure(`${error.code} ${error.message}`, exitCode);
   });
+}
+
+function mustBeStandalone(given: string): void {
+  const { path, identity } = findDataDirectory(given);
+  if (identity instanceof TrubaError) throw new CommandFailure(identity.message);
+  if (identity.membership === undefined && identity.log === undefined) return;
+  const what =
+    identity.log === undefined ? "belongs to a cluster member" : "is the cache of a PostgreSQL log";
+  throw new CommandFailure(`${path} ${what}; connect to a running node with --address`);
 }
 
 /** Resolves with `undefined` unless a process serves the directory now. Never takes the lock. */

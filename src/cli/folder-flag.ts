@@ -10,12 +10,11 @@ export function withFolderFlag<Args extends unknown[], Options extends OptionVal
 ): Command<Args, Options> {
   // Some verbs have a field of that name.
   const isTaken = command.options.some(({ long }) => long === "--data");
-  const usage: string = isTaken ? "-d, --data-dir <DIR>" : "-d, --data <DIR>";
-  const option = new Option(
-    usage,
+  const option = folderOption<string>(
+    isTaken ? "--data-dir" : "--data",
     "data directory that is shared or not in use, instead of an address",
   );
-  command.addOption(option.conflicts(otherWays).helpGroup(connectionHeading));
+  command.addOption(option);
   return command.hook("preAction", async (running) => {
     const directory: unknown = running.getOptionValue(option.attributeName());
     if (typeof directory !== "string") return;
@@ -23,6 +22,12 @@ export function withFolderFlag<Args extends unknown[], Options extends OptionVal
     running.setOptionValue("folder", await joinFolder(directory));
     running.setOptionValue("address", directory);
   });
+}
+
+/** The flag alone, for a command that joins the directory itself. */
+export function folderOption<Flag extends string>(flag: Flag, help: string) {
+  const option = new Option(`-d, ${flag} <DIR>` as const, help);
+  return option.conflicts(otherWays).helpGroup(connectionHeading);
 }
 
 /** Runs the program, and then leaves its command's data directory, even after a failure. */

@@ -1,30 +1,58 @@
 /** Connects the commands that work through the library. */
 import { errorText, TrubaError } from "../base/errors.ts";
+import { limits } from "../base/limits.ts";
 import { processLabel } from "../base/process-label.ts";
+import { Caller, type ClientWorld } from "../client/caller.ts";
 import { RespChannel } from "../client/resp/resp-channel.ts";
 import { Truba } from "../client/truba.ts";
+import type { RespReply } from "../protocol/resp/resp-reply.ts";
 import { CommandFailure } from "./command-failure.ts";
 import type { NodeFlags } from "./connection-flags.ts";
 import { accessErrorHint, clientOptionsOf, connectionFailure } from "./connection-options.ts";
 import { cellText } from "./output.ts";
 
+export interface NodeClient {
+  readonly caller: Caller;
+  /** Sends a command that is safe to repeat. */
+  readonly command: (words: readonly (string | Uint8Array)[]) => Promise<RespReply>;
+}
+
 /** Runs `work` with a connected client, and converts a TrubaError into a CommandFailure. */
-export async function withNode(
+export function withNode(flags: NodeFlags, work: (db: Truba) => Promise<unknown>): Promise<void> {
+  return withChannel(flags, (channel, world) => new Truba(channel, world), work);
+}
+
+/** Like {@link withNode}, for work that sends verbs and commands itself. */
+export function withClient(
   flags: NodeFlags,
-  work: (db: Truba) => Promise<unknown>,
+  work: (client: NodeClient) => Promise<unknown>,
+): Promise<void> {
+  const open = (channel: RespChannel, world: ClientWorld) => {
+    const caller = new Caller({ ...world, channel, timeoutMs: limits.clientTimeoutMs });
+    const command: NodeClient["command"] = (words) =>
+      caller.read((call) => channel.command(words, call));
+    return { caller, command, close: () => caller.close() };
+  };
+  return withChannel(flags, open, work);
+}
+
+async function withChannel<Client extends { close(): Promise<void> }>(
+  flags: NodeFlags,
+  open: (channel: RespChannel, world: ClientWorld) => Client,
+  work: (client: Client) => Promise<unknown>,
 ): Promise<void> {
   const options = clientOptionsOf(flags);
   const channel = new RespChannel({ ...options, discover: false, processLabel: processLabel() });
-  const db = new Truba(channel, options);
+  const client = open(channel, options);
   try {
     await channel.ready().catch((error: unknown) => {
       throw connectionFailure(error, flags.address);
     });
-    await work(db);
+    await work(client);
   } catch (error) {
     throw failureOf(error, flags.address);
   } finally {
-    await db.close();
+    await client.close();
   }
 }
 

@@ -10,6 +10,7 @@ import { addClusterCommands } from "./commands/cluster-commands.ts";
 import { badUsageExitCode, CommandFailure } from "./command-failure.ts";
 import { configurationFlags } from "./config/configuration-flags.ts";
 import { addDocCommands } from "./commands/doc.ts";
+import { addExportCommands } from "./commands/export/export-commands.ts";
 import { consistencyOption } from "./consistency-flag.ts";
 import { examplesText } from "./examples-text.ts";
 import { runAndLeaveFolder, withFolderFlag } from "./folder-flag.ts";
@@ -185,6 +186,7 @@ withNodeFlags(bench).action(async (options) => {
 
 program.commandsGroup("Back up and repair:");
 addBackupCommands(program);
+addExportCommands(program);
 
 const log = program
   .command("log")

@@ -65,7 +65,14 @@ export type { DeadTaskHandler } from "./queues/dead-hooks.ts";
 export type { KeepDead, QueueChanges, Rate } from "./queues/queue-policies.ts";
 export type { Queue } from "./queues/queue.ts";
 export type { FoundTask, SeenTask, TaskStatus } from "./queues/seen-task.ts";
-export type { DeleteOptions, Records, RecordValue, SetOptions, SetResult } from "./records.ts";
+export type {
+  DeleteOptions,
+  KeysOptions,
+  Records,
+  RecordValue,
+  SetOptions,
+  SetResult,
+} from "./records.ts";
 export type { Session, SessionSignal } from "./sessions/session.ts";
 export type {
   CreateKindOptions,
@@ -163,6 +170,7 @@ export type {
   RunState,
   Started,
   WorkflowSettings,
+  WorkflowStats,
 } from "../protocol/results/workflow-results.ts";
 export type { CallType } from "../protocol/workflow-history.ts";
 export type { Json, JsonArray, JsonObject } from "../base/json.ts";

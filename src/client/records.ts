@@ -1,7 +1,10 @@
 /** The public API of records. */
 import { TrubaError } from "../base/errors.ts";
 import { present } from "../base/present.ts";
+import { shown } from "../base/shown-value.ts";
 import { guardMethods } from "../base/surplus-arguments.ts";
+import { nextTurn } from "../base/time/clock.ts";
+import type { KeysPage } from "../protocol/channel.ts";
 import type { RecordStatusResponse, RequestOf } from "../protocol/verbs/requests.ts";
 import {
   type Caller,
@@ -43,6 +46,14 @@ export interface DeleteOptions {
 
 export const versionNames: NamesOf<DeleteOptions> = { ifVersion: true };
 const deleteNames: NamesOf<DeleteOptions & WriteOptions> = { ...versionNames, ...writeNames };
+
+/** Options of `keys`. */
+export interface KeysOptions extends CallLimits {
+  /** Lists only the keys that begin with this text. */
+  readonly prefix?: string;
+}
+
+const keysNames: NamesOf<KeysOptions> = { prefix: true, ...limitNames };
 
 /** The result of `set`. */
 export interface SetResult {
@@ -114,6 +125,32 @@ export class Records<In, Out = In> {
     const response = await this.#caller.call("record.delete", deleteRequest(key, given), given);
     throwUnlessDone(key, response);
     return response.status === "deleted";
+  }
+
+  /**
+   * Yields the keys of all records, in no particular order. A record that exists throughout appears
+   * once, even while others are written. With `prefix`, it still examines every key.
+   * @example for await (const key of stock.keys({ prefix: "p" })) console.log(key);
+   */
+  async *keys(options?: KeysOptions): AsyncGenerator<string, void, undefined> {
+    const { prefix = "", signal } = optionsOf(options, keysNames, "keys");
+    if (typeof prefix !== "string")
+      throw new TrubaError("BADVALUE", `prefix is ${shown(prefix)}; it must be text`);
+    const { channel, clock } = this.#caller;
+    for (let cursor = 0; ; await nextTurn(clock)) {
+      const from = cursor;
+      const page: KeysPage = await this.#caller.read(
+        async (call) => {
+          call.signal?.throwIfAborted();
+          if (channel.recordKeys !== undefined) return channel.recordKeys(from, call);
+          throw new TrubaError("NOTSUPPORTED", "this channel does not list keys");
+        },
+        { signal },
+      );
+      yield* page.keys.filter((key) => key.startsWith(prefix));
+      cursor = page.cursor;
+      if (cursor === 0) return;
+    }
   }
 }
 

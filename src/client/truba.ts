@@ -10,6 +10,7 @@ import { guardMethods } from "../base/surplus-arguments.ts";
 import type { KeyPlace } from "../protocol/heartbeat.ts";
 import type { QueueStats } from "../protocol/results/queue-results.ts";
 import type { ScheduleInfo } from "../protocol/results/schedule-results.ts";
+import type { WorkflowStats } from "../protocol/results/workflow-results.ts";
 import {
   Caller,
   type CallLimits,
@@ -189,6 +190,15 @@ export class Truba implements AsyncDisposable {
   ): Workflows<Types>;
   workflows(...given: unknown[]): Workflows {
     return new Workflows(workflowOf(given), this.#sessionKeeper, this.#running);
+  }
+
+  /**
+   * Lists the workflows with their settings, and their numbers of runs in each state.
+   * @example for (const { workflow, failed } of await db.workflowDefinitions()) console.log(workflow, failed);
+   */
+  async workflowDefinitions(options?: CallLimits): Promise<readonly WorkflowStats[]> {
+    const limited = optionsOf(options, limitNames, "workflowDefinitions");
+    return (await this.#caller.call("workflow.definitions", {}, limited)).workflows;
   }
 
   /**

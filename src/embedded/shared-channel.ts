@@ -60,7 +60,7 @@ export class SharedChannel extends RespChannel {
     return this.#held(super.where(key, options));
   }
 
-  override command(words: readonly string[], options?: CallOptions) {
+  override command(words: readonly (string | Uint8Array)[], options?: CallOptions) {
     return this.#held(super.command(words, options));
   }
 

@@ -1,11 +1,13 @@
 /** The channel to the node in this process: requests go straight to it, without a connection. */
 import { offAbort, onAbort } from "../base/abort.ts";
 import { type Clock, nextTurn } from "../base/time/clock.ts";
+import { limits } from "../base/limits.ts";
 import { TrubaError } from "../base/errors.ts";
 import type { ProcessHold } from "../base/time/process-hold.ts";
 import {
   type CallOptions,
   type Channel,
+  type KeysPage,
   type Loss,
   type OutputDemand,
   type SessionDemand,
@@ -33,9 +35,11 @@ import type {
 import { verbs } from "../protocol/verbs/verbs.ts";
 import { emergencyStop, withFailure } from "./emergency-stop.ts";
 import { placeOfSlot, type PlacingNode } from "./key-place.ts";
+import { RecordScan } from "./requests/record-scan.ts";
 import type { Requests } from "./requests/requests.ts";
 import { insertIntoInbox } from "./database/inbox-insert.ts";
 import type { TakeSubscription } from "./requests/work-dispatcher.ts";
+import type { PartitionRoute } from "./routing/route.ts";
 
 /** The number of calls after which the channel yields to the event loop. */
 const turnCalls = 1_024;
@@ -44,6 +48,7 @@ const turnCalls = 1_024;
 export interface LocalNode extends PlacingNode {
   readonly identity: { readonly clusterId: string };
   readonly requests: Requests;
+  readonly routes: readonly PartitionRoute[];
   readonly documents: DocumentService;
   readonly failure: Error | undefined;
   readonly engine: { disconnect(): void };
@@ -226,6 +231,14 @@ export class LocalChannel implements Channel {
   async where(key: string): Promise<KeyPlace> {
     this.#mustBeOpen();
     return placeOfSlot(this.#node, recordKey(key).slot);
+  }
+
+  async recordKeys(cursor: number): Promise<KeysPage> {
+    this.#mustBeOpen();
+    const scan = new RecordScan(this.#node, { cursor, count: limits.listMaxCount });
+    await scan.query(false);
+    const keys = scan.keys.map((key) => Buffer.from(key, "latin1").toString());
+    return { cursor: scan.cursor, keys };
   }
 
   watch(document: string, sink: WatchSink): Watching {

@@ -99,6 +99,12 @@ export interface Loss {
 export type WatchSink = SubscriptionSink<DocumentEvent>;
 export type Watching = Pick<Subscription, "close">;
 
+/** A page of a scan. It may be empty before the end. */
+export interface KeysPage {
+  readonly cursor: number;
+  readonly keys: readonly string[];
+}
+
 /** The tasks of one queue that a client holds. */
 export interface QueueLeases {
   readonly queue: string;
@@ -156,6 +162,8 @@ export interface Channel {
   ): Subscription;
   /** Finds the nodes that hold a key. Rejects as `call` does. */
   where?(key: string, options?: Omit<CallOptions, "requestId">): Promise<KeyPlace>;
+  /** Lists a page of the keys of records. The first and the last cursor are 0. */
+  recordKeys?(cursor: number, options?: Omit<CallOptions, "requestId">): Promise<KeysPage>;
   /** Reports the changes of a document. A missing document appears as `{}`. */
   watch(document: string, sink: WatchSink): Watching;
   /**

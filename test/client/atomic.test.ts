@@ -24,6 +24,28 @@ for (const way of ways) {
     const here = suiteWorld(way, { sessions: [checkout] });
     before(() => here.db.queue(jobs).create());
 
+    test("keys lists each record once, over several pages, and stops at its signal", async () => {
+      const keys = Array.from({ length: 1_200 }, (_, at) => `{listed}ü*${at}`);
+      for (const part of [keys.slice(0, 600), keys.slice(600)])
+        await here.db.atomic((group) => {
+          for (const key of part) group.records().set(key, "");
+        });
+      await here.db.records().set("{listed}other", "");
+      const listed: string[] = [];
+      for await (const key of here.db.records().keys({ prefix: "{listed}ü*" })) listed.push(key);
+      assert.deepEqual(listed.toSorted(), keys.toSorted());
+      const signal = AbortSignal.abort(new Error("enough"));
+      await assert.rejects(here.db.records().keys({ signal }).next(), /enough/);
+    });
+
+    test("workflowDefinitions lists the workflows with the counts of their runs", async () => {
+      await here.db.workflows("listed").start(1);
+      const found = (await here.db.workflowDefinitions()).find(
+        (each) => each.workflow === "listed",
+      );
+      assert.deepEqual([found?.version, found?.running, found?.failed], [1, 1, 0]);
+    });
+
     test("a record can be set, read with its version, and deleted", async () => {
       const all = here.db.records(orders);
       const key = randomUUID();

@@ -27,6 +27,7 @@ import {
   type CallOptions,
   type Channel,
   channelClosed,
+  type KeysPage,
   type SessionDemand,
   type SubscriptionSink,
   type TaskDemand,
@@ -196,6 +197,11 @@ export class HttpChannel implements Channel {
   where(key: string, options?: CallOptions): Promise<KeyPlace> {
     const path = `/v1/where${queryText({ key })}`;
     return this.#send({ ...options, method: "GET", path }) as Promise<KeyPlace>;
+  }
+
+  recordKeys(cursor: number, options: CallOptions = {}): Promise<KeysPage> {
+    const path = `/v1/records${queryText({ cursor, count: limits.listMaxCount })}`;
+    return this.#send({ ...options, method: "GET", path }) as Promise<KeysPage>;
   }
 
   watch(document: string, sink: WatchSink): Watching {

@@ -34,6 +34,7 @@ import {
   type OutputDemand,
   type QueueLeases,
   type SendReclaim,
+  type KeysPage,
   type SessionDemand,
   type SubscriptionSink,
   type TaskDemand,
@@ -48,7 +49,7 @@ import { anySession, placeOfAtomic, placeOfRequest, type RequestPlace } from "./
 import { atomicExchange, RespCall, type RespExchange, type Unsent } from "./resp-call.ts";
 import { noResponse, type RespLink } from "./resp-link.ts";
 import { secondsText, writeRequest } from "./resp-requests.ts";
-import { documentResponseIn, responseIn, textIn, errorIn } from "./resp-responses.ts";
+import { documentResponseIn, responseIn, scanReply, textIn, errorIn } from "./resp-responses.ts";
 import {
   firstItems,
   type RespSubscription,
@@ -179,8 +180,17 @@ export class RespChannel implements Channel {
     return this.#ask(options, { write: (link) => link.write(words), read: responseIn });
   }
 
+  async recordKeys(cursor: number, options: CallOptions = {}): Promise<KeysPage> {
+    const words = ["SCAN", String(cursor), "COUNT", String(limits.listMaxCount)];
+    const page = scanReply(await this.command(words, options));
+    return { ...page, keys: page.keys.map(String) };
+  }
+
   /** Sends a command that is not a verb. Rejects as {@link call} does. */
-  async command(words: readonly string[], options: CallOptions = {}): Promise<RespReply> {
+  async command(
+    words: readonly (string | Uint8Array)[],
+    options: CallOptions = {},
+  ): Promise<RespReply> {
     const exchange: RespExchange = { write: (link) => link.write(words), read: (reply) => [reply] };
     const [reply] = await this.#ask<[RespReply]>(options, exchange);
     if (reply instanceof RespError) throw errorIn(reply);

@@ -171,3 +171,11 @@ export function badAnswer(wanted: string, got: unknown): TrubaError {
   const kind = got === null ? "null" : typeof got === "object" ? got?.constructor.name : typeof got;
   return new TrubaError("BADANSWER", `expected ${wanted} from the node, got ${kind}`);
 }
+
+/** Parses the reply to SCAN. Throws TrubaError BADANSWER. */
+export function scanReply(reply: RespReply): { cursor: number; keys: Buffer[] } {
+  const [cursor, keys] = Array.isArray(reply) ? reply : [];
+  if (cursor === undefined || !Array.isArray(keys) || !keys.every((key) => Buffer.isBuffer(key)))
+    throw badAnswer("a page of keys", reply);
+  return { cursor: Number(textIn(cursor)), keys };
+}

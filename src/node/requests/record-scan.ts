@@ -15,7 +15,6 @@
 import { must } from "../../base/assert.ts";
 import { type Clock, nextTurn } from "../../base/time/clock.ts";
 import { limits } from "../../base/limits.ts";
-import type { Node } from "../node.ts";
 import { type KeysPage, type KeysWanted, recordQueries } from "../routing/record-queries.ts";
 import type { PartitionRoute } from "../routing/route.ts";
 
@@ -23,8 +22,12 @@ const hashes = 2 ** 32;
 const seeds = 2 ** 11;
 const cursorsPerPartition = seeds * hashes;
 
+interface Routed {
+  readonly routes: readonly PartitionRoute[];
+}
+
 /** Whether the number is in the valid range for a cursor. */
-export function isCursor(cursor: number, { routes }: Node): boolean {
+export function isCursor(cursor: number, { routes }: Routed): boolean {
   return (
     Number.isSafeInteger(cursor) && cursor >= 0 && cursor < routes.length * cursorsPerPartition
   );
@@ -39,7 +42,7 @@ export class RecordScan {
   readonly #routes: readonly PartitionRoute[];
   readonly #count: number;
 
-  constructor({ routes }: Node, from: { readonly cursor: number; readonly count: number }) {
+  constructor({ routes }: Routed, from: { readonly cursor: number; readonly count: number }) {
     this.#routes = routes;
     this.cursor = from.cursor;
     this.#count = from.count;

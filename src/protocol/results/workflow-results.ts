@@ -146,6 +146,12 @@ export type WorkflowSettings = {
   readonly keepFailedCount?: number;
 };
 
+/** A workflow's settings, and the number of its runs in each state. */
+export type WorkflowStats = WorkflowSettings & {
+  /** The name of the workflow. */
+  readonly workflow: string;
+} & { readonly [State in RunState]: number };
+
 export interface RunFields extends RunInfo {
   /** The signals that it has not consumed yet, and when each was sent, in ms since 1970. */
   readonly signals: readonly { readonly name: string; readonly atMs: number }[];

@@ -17,7 +17,10 @@ type ReportStep = (typeof reportSteps)[number];
  * The lease that the next start of the hook gets. Leases of deliveries are operation numbers, and
  * each start is an operation. So a revived task's next death has higher leases than this one.
  */
-export function nextHookLease({ lastLease, hookStarts }: Death): number {
+export function nextHookLease({
+  lastLease,
+  hookStarts,
+}: Pick<Death, "lastLease" | "hookStarts">): number {
   return lastLease + hookStarts + 1;
 }
 

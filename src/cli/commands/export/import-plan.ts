@@ -1,0 +1,69 @@
+/** What the check of a whole file finds: the items that others need, and what is left out. */
+import { TrubaError } from "../../../base/errors.ts";
+import { shown } from "../../../base/shown-value.ts";
+import { checkedRules } from "../../../machines/queues/queue-settings-check.ts";
+import { priorityProblem } from "../../../machines/queues/rows/queue-rules.ts";
+import type { Int64 } from "../../../protocol/verbs/requests.ts";
+import { LineCounts } from "./export-format.ts";
+import type { Item } from "./import-items.ts";
+
+type ItemOf<Type> = Extract<Item, { type: Type }>;
+
+export class ImportPlan {
+  readonly queues = new Map<string, ItemOf<"queue">>();
+  readonly kinds = new Map<string, ItemOf<"kind">>();
+  readonly workflows = new Map<string, ItemOf<"workflow">>();
+  readonly schedules: ItemOf<"schedule">[] = [];
+  readonly counts = new LineCounts();
+  readonly skipped = { run: 0, damaged: 0, expired: 0 };
+  /** The numbers of the last lines with a dead or done task, and with a dead letter. */
+  readonly lastLines = { ended: 0, letter: 0 };
+
+  /** Throws TrubaError BADVALUE if the item does not fit the earlier ones. */
+  add(item: Item, number: number): void {
+    if (item.type === "skipped") return void this.skipped[item.reason]++;
+    this.counts.add(item.type);
+    if (item.type === "queue") define(this.queues, item.create.queue, item);
+    if (item.type === "kind") define(this.kinds, item.create.kind, item);
+    if (item.type === "workflow") define(this.workflows, item.define.workflow, item);
+    if (item.type === "session") defined(this.kinds, "kind", item.open.kind);
+    if (item.type === "schedule") {
+      const { queue, kind, workflow, priority } = item.create;
+      if (queue !== undefined) this.#checkPriority(queue, priority);
+      if (kind !== undefined) defined(this.kinds, "kind", kind);
+      if (workflow !== undefined) defined(this.workflows, "workflow", workflow);
+      this.schedules.push(item);
+    }
+    if (item.type === "task") {
+      this.#checkPriority(item.push.queue, item.push.priority);
+      if (item.end !== undefined) this.lastLines.ended = number;
+      if (item.inDeadLetter) this.lastLines.letter = number;
+    }
+  }
+
+  #checkPriority(queue: string, priority: Int64 = 0): void {
+    const { create } = defined(this.queues, "queue", queue);
+    const problem =
+      priority === 0 && create.priorityMin === undefined
+        ? undefined
+        : priorityProblem(checkedRules(create), priority);
+    if (problem === undefined) return;
+    throw new TrubaError(
+      "BADVALUE",
+      `priority ${priority} does not fit queue "${queue}": ${problem}`,
+    );
+  }
+}
+
+function define<Value extends Item>(items: Map<string, Value>, name: string, item: Value): void {
+  if (items.has(name))
+    throw new TrubaError("BADVALUE", `an earlier line has the ${item.type} ${shown(name)} too`);
+  items.set(name, item);
+}
+
+function defined<Value>(items: Map<string, Value>, type: string, name: string): Value {
+  const item = items.get(name);
+  if (item !== undefined) return item;
+  const text = `no earlier line has the ${type} ${shown(name)}; export it too, or add the line ${JSON.stringify({ type, [type]: name })}`;
+  throw new TrubaError("BADVALUE", text);
+}
