@@ -123,7 +123,7 @@ export const slowUnitFiles = filesOf(`
   delivery/deliveries docs-api documents/departures documents/documents-crash
   documents/documents-damage documents/documents-files documents/links/skipped-ids
   documents/restored-member embedded/archive embedded/console embedded/directory
-  embedded/incomplete-backup embedded/shared machines/item-memory machines/queues/bundles
+  embedded/archive-close embedded/incomplete-backup embedded/shared machines/item-memory machines/queues/bundles
   machines/queues/failures machines/queues/queue-cost machines/queues/queues-random
   machines/sessions/session-replicas machines/workflows/runs-random node/archive/bases
   node/archive/outage node/archive/reading/restore-point node/archive/reading/start-restore

@@ -25,6 +25,8 @@ export async function joinFolder(given: string, isImport = false): Promise<Folde
   const options = {
     // Other commands write little.
     walSegmentBytes: isImport ? undefined : limits.walSegmentMinBytes,
+    // A command reads each value at most once.
+    values: { cacheBytes: limits.valueCacheMinBytes },
     memory: { maxBytes: undefined, machineBytes: machineBytes() },
   };
   const own = async (folder: SharedFolder) =>

@@ -27,13 +27,14 @@ export function withClient(
   flags: NodeFlags,
   work: (client: NodeClient) => Promise<unknown>,
 ): Promise<void> {
-  const open = (channel: RespChannel, world: ClientWorld) => {
-    const caller = new Caller({ ...world, channel, timeoutMs: limits.clientTimeoutMs });
-    const command: NodeClient["command"] = (words) =>
-      caller.read((call) => channel.command(words, call));
-    return { caller, command, close: () => caller.close() };
-  };
-  return withChannel(flags, open, work);
+  return withChannel(flags, clientOn, work);
+}
+
+function clientOn(channel: RespChannel, world: ClientWorld) {
+  const caller = new Caller({ ...world, channel, timeoutMs: limits.clientTimeoutMs });
+  const command: NodeClient["command"] = (words) =>
+    caller.read((call) => channel.command(words, call));
+  return { caller, command, close: () => caller.close() };
 }
 
 async function withChannel<Client extends { close(): Promise<void> }>(

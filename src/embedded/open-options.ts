@@ -26,12 +26,14 @@ export interface ArchiveOptions {
   readonly keep?: Duration | undefined;
   /**
    * Restores an empty data directory from the archive, once the last writer has closed it or has
-   * been silent for 30 s. Use it only where one machine runs at a time. Default false.
+   * been silent for 30 s. `close` then rejects if writes remain unarchived. Use it only where one
+   * machine runs at a time. Default false.
    */
   readonly restore?: boolean | undefined;
   /**
-   * Takes over an archive that another data directory has written, as after `truba restore`. It has
-   * no effect once this directory has written to the archive. Default false.
+   * Takes over an archive that another data directory has written, as after `truba restore` or a
+   * move to another disk. Remove it afterwards, or a copy of the directory would do that too.
+   * Default false.
    */
   readonly claim?: boolean | undefined;
   /**
@@ -39,7 +41,7 @@ export interface ArchiveOptions {
    * `restore`. Default false.
    */
   readonly singleWriter?: boolean | undefined;
-  /** The address of an S3-compatible store. Default: `AWS_ENDPOINT_URL`, or else AWS. */
+  /** The address of an S3-compatible store, or of the bucket. Default: `AWS_ENDPOINT_URL`, or else AWS. */
   readonly endpoint?: string | URL | undefined;
   /** The bucket's region. Default: `AWS_REGION`. */
   readonly region?: string | undefined;

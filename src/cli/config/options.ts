@@ -114,7 +114,7 @@ const table = {
   archiveClaim: {
     ...trueOrFalse(),
     default: "false",
-    help: "take over an archive that another data directory has written, as after truba restore",
+    help: "take over an archive that another data directory has written, as after truba restore or a move",
     advanced: true,
   },
   archiveSingleWriter: {

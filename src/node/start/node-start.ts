@@ -74,7 +74,7 @@ export interface NodeOptions extends BootstrapOptions {
 /** The data keeps its threshold when it is opened without these options. */
 export interface ValueOptions {
   /** Values of at least this size become references. */
-  readonly minBytes: number;
+  readonly minBytes?: number;
   /** Overrides the size of the cache. */
   readonly cacheBytes?: number | undefined;
 }

@@ -59,6 +59,12 @@ function restoredPart(text: string): Line[] {
   return places.toSorted((a, b) => a.place.localeCompare(b.place)).map(({ kept }) => kept);
 }
 
+/** The types and queues of the lines that `--only` selects. */
+async function selected(only: string): Promise<string[]> {
+  const lines = linesIn(await output(`export --data only --only ${only}`));
+  return lines.map(({ type, queue = "" }) => [type, queue].join(" ").trim());
+}
+
 suite("export and import", { skip: notBuilt, concurrency: 2 }, () => {
   before(async () => {
     await using db = await open(join(folder.path, "shop"));
@@ -113,7 +119,7 @@ suite("export and import", { skip: notBuilt, concurrency: 2 }, () => {
     assert.equal((await mails.push("again", { key: "sent" })).duplicate, true);
     assert.equal((await mails.peek({ state: "dead" }))[0]?.failures?.[0]?.reason, "no dead 1");
     assert.equal(await db.queue("{hooks}").revive(), 2);
-    const [{ dueAtMs = 0 } = {}] = await db.sessions("cart").list({ state: "stored" });
+    const { dueAtMs } = must((await db.sessions("cart").list({ state: "stored" }))[0]);
     const due = linesIn(exported).find(({ state }) => state === "stored")?.["dueAtMs"];
     assert.ok(Math.abs(dueAtMs - Number(due)) < 600_000);
   });
@@ -132,10 +138,6 @@ suite("export and import", { skip: notBuilt, concurrency: 2 }, () => {
 
   test("--only selects types and names, and refuses a name that nothing has", async () => {
     fs.cpSync(join(folder.path, "shop"), join(folder.path, "only"), { recursive: true });
-    const selected = async (only: string): Promise<string[]> =>
-      linesIn(await output(`export --data only --only ${only}`)).map(({ type, queue }) =>
-        `${String(type)} ${typeof queue === "string" ? queue : ""}`.trim(),
-      );
     assert.deepEqual(await selected("documents,kind runs"), ["kind", "run", "document"]);
     assert.deepEqual(await selected("alerts"), ["queue alerts", "task alerts", "task alerts"]);
     assert.equal((await selected("{hooks}.dead")).length, 4);

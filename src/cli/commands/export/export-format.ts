@@ -60,10 +60,14 @@ export function bytesIn(value: unknown, name: string): Buffer {
   if (form === "base64" && typeof content === "string") {
     const bytes = Buffer.from(content, "base64");
     if (bytes.toString("base64") === content) return bytes;
-    throw new TrubaError("BADVALUE", `${name}.base64 is ${shown(content)}; it must be base64`);
+    throw badLine(`${name}.base64 is ${shown(content)}; it must be base64`);
   }
   const wanted = 'an object with one member: "json", "text" or "base64"';
-  throw new TrubaError("BADVALUE", `${name} is ${shown(value)}; it must be ${wanted}`);
+  throw badLine(`${name} is ${shown(value)}; it must be ${wanted}`);
+}
+
+export function badLine(text: string): TrubaError {
+  return new TrubaError("BADVALUE", text);
 }
 
 export function isObject(value: unknown): value is Readonly<Record<string, unknown>> {

@@ -2,6 +2,7 @@
 import { isUtf8 } from "node:buffer";
 import { errorText, hasCode } from "../../../base/errors.ts";
 import { limits } from "../../../base/limits.ts";
+import { isBytes } from "../../../base/realm.ts";
 import type { QueueStats } from "../../../protocol/results/queue-results.ts";
 import type { PeekedTask, RequestOf } from "../../../protocol/verbs/requests.ts";
 import { slotOfName } from "../../../slots/slots.ts";
@@ -124,7 +125,7 @@ async function* recordLines(source: Source): Lines {
         command(["GET", key]),
         command(["PEXPIRETIME", key]),
       ]);
-      if (!(value instanceof Uint8Array) || atMs === -2) return undefined;
+      if (!isBytes(value) || atMs === -2) return undefined;
       return { expiresAtMs: atMs === -1 ? undefined : atMs, value: shownBytes(value) };
     });
   };

@@ -1,12 +1,12 @@
 /** Reads the file of an import, one line at a time. */
 import { isUtf8 } from "node:buffer";
 import { createReadStream } from "node:fs";
-import { TrubaError, errorText } from "../../../base/errors.ts";
+import { errorText } from "../../../base/errors.ts";
 import { detectWideEncoding } from "../../../base/files/user-text.ts";
 import { limits } from "../../../base/limits.ts";
 import { shown } from "../../../base/shown-value.ts";
 import { inexactNumber } from "../../../patch/json-text.ts";
-import { type Line, isObject, lineTypes } from "./export-format.ts";
+import { type Line, badLine, isObject, lineTypes } from "./export-format.ts";
 
 export interface FileLine {
   /** From 1, counting empty lines too. */
@@ -47,12 +47,11 @@ export async function* linesOf(
 
 /** `isChecked`: an earlier pass has accepted the line. Throws TrubaError. */
 export function parseLine(bytes: Buffer, isChecked: boolean): Line {
-  const bad = (text: string): TrubaError => new TrubaError("BADVALUE", text);
   if (bytes.length > limits.exportLineMaxBytes)
-    throw bad(`it has more than ${limits.exportLineMaxBytes.toLocaleString("en-US")} bytes`);
+    throw badLine(`it has more than ${limits.exportLineMaxBytes.toLocaleString("en-US")} bytes`);
   const wide = detectWideEncoding(bytes);
-  if (wide !== undefined) throw bad(`it is in ${wide}; save the file as UTF-8`);
-  if (!isUtf8(bytes)) throw bad("it is not valid UTF-8; save the file as UTF-8");
+  if (wide !== undefined) throw badLine(`it is in ${wide}; save the file as UTF-8`);
+  if (!isUtf8(bytes)) throw badLine("it is not valid UTF-8; save the file as UTF-8");
   // That also removes a byte-order mark.
   const text = bytes.toString().trim();
   const form = "each line must be one whole JSON object, as jq -c writes it";
@@ -60,12 +59,12 @@ export function parseLine(bytes: Buffer, isChecked: boolean): Line {
   try {
     line = JSON.parse(text);
   } catch (error) {
-    throw bad(`it is not JSON (${errorText(error)}); ${form}`);
+    throw badLine(`it is not JSON (${errorText(error)}); ${form}`);
   }
-  if (!isObject(line)) throw bad(`it is ${shown(line)}; ${form}`);
+  if (!isObject(line)) throw badLine(`it is ${shown(line)}; ${form}`);
   if (!lineTypes.some((type) => type === line["type"]))
-    throw bad(`type is ${shown(line["type"])}; it must be one of ${lineTypes.join(", ")}`);
+    throw badLine(`type is ${shown(line["type"])}; it must be one of ${lineTypes.join(", ")}`);
   const inexact = isChecked ? undefined : inexactNumber(text);
   if (inexact === undefined) return line as Line;
-  throw bad(`the number ${inexact} would become ${Number(inexact)}; write it as a string`);
+  throw badLine(`the number ${inexact} would become ${Number(inexact)}; write it as a string`);
 }

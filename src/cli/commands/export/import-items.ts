@@ -1,5 +1,4 @@
 /** Turns a line into the requests that create its item, and checks them as a node would. */
-import { TrubaError } from "../../../base/errors.ts";
 import type { Json } from "../../../base/json.ts";
 import { limits } from "../../../base/limits.ts";
 import { shown } from "../../../base/shown-value.ts";
@@ -14,7 +13,7 @@ import { checkDocumentName } from "../../../protocol/text-formats.ts";
 import { peekedTask } from "../../../protocol/verbs/queue-fields.ts";
 import type { AnyRequest, RequestOf, Verb } from "../../../protocol/verbs/requests.ts";
 import { verbs } from "../../../protocol/verbs/verbs.ts";
-import { type Line, bytesIn, isObject } from "./export-format.ts";
+import { type Line, badLine, bytesIn, isObject } from "./export-format.ts";
 
 export type Item =
   | { type: "queue"; create: RequestOf<"queue.create">; isPaused: boolean }
@@ -66,7 +65,7 @@ export function itemOf(line: Line, nowMs: number): Item {
   const known = knownFields[type] ?? {};
   for (const name in line)
     if (name !== "type" && !Object.hasOwn(known, name))
-      throw bad(`a ${type} has no field ${shown(name)}${suggestion(name, Object.keys(known))}`);
+      throw badLine(`a ${type} has no field ${shown(name)}${suggestion(name, Object.keys(known))}`);
   switch (type) {
     case "queue":
       return { type, create: requestOf("queue.create", line), isPaused: line["paused"] === true };
@@ -79,7 +78,7 @@ export function itemOf(line: Line, nowMs: number): Item {
     case "document": {
       const { document } = line;
       if (typeof document !== "string")
-        throw bad(`document is ${shown(document)}; it must be text`);
+        throw badLine(`document is ${shown(document)}; it must be text`);
       checkDocumentName(document);
       return { type, document, value: parseJson(String(bytesIn(line["value"], "value")), "value") };
     }
@@ -144,7 +143,7 @@ function sessionOf(line: Line, nowMs: number): Item {
   const state = stateOf(line, ["active", "stored", "dead"]);
   const { session, records: own = [], signals = [] } = line;
   if (!Array.isArray(own) || !Array.isArray(signals))
-    throw bad("records and signals must be lists");
+    throw badLine("records and signals must be lists");
   const tag = typeof session === "string" ? parseSessionId(session).tag.toString() : undefined;
   const open = requestOf("session.new", line, { tag, detached: true });
   // The signals of an active session become its records when its delivery ends.
@@ -173,13 +172,13 @@ function requestOf<V extends Verb>(
     if (value !== undefined && value !== null) request[name] = isLong ? BigInt(value) : value;
   }
   operationOf({ verb, request } as AnyRequest, { owner: detached, tag: "import" });
-  return request as RequestOf<V>;
+  return request;
 }
 
 function stateOf<const State extends string>(line: Line, states: readonly State[]): State {
   const state = states.find((each) => each === (line["state"] ?? states[0]));
   if (state !== undefined) return state;
-  throw bad(`state is ${shown(line["state"])}; it must be one of ${states.join(", ")}`);
+  throw badLine(`state is ${shown(line["state"])}; it must be one of ${states.join(", ")}`);
 }
 
 /** 0 if the line has none. */
@@ -195,8 +194,4 @@ function valueOf(line: Line, name: string): Buffer {
 
 function textOrNone(value: unknown): string | undefined {
   return typeof value === "string" ? value : undefined;
-}
-
-function bad(text: string): TrubaError {
-  return new TrubaError("BADVALUE", text);
 }

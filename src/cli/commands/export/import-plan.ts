@@ -1,10 +1,9 @@
 /** What the check of a whole file finds: the items that others need, and what is left out. */
-import { TrubaError } from "../../../base/errors.ts";
 import { shown } from "../../../base/shown-value.ts";
 import { checkedRules } from "../../../machines/queues/queue-settings-check.ts";
 import { priorityProblem } from "../../../machines/queues/rows/queue-rules.ts";
 import type { Int64 } from "../../../protocol/verbs/requests.ts";
-import { LineCounts } from "./export-format.ts";
+import { LineCounts, badLine } from "./export-format.ts";
 import type { Item } from "./import-items.ts";
 
 type ItemOf<Type> = Extract<Item, { type: Type }>;
@@ -48,16 +47,12 @@ export class ImportPlan {
         ? undefined
         : priorityProblem(checkedRules(create), priority);
     if (problem === undefined) return;
-    throw new TrubaError(
-      "BADVALUE",
-      `priority ${priority} does not fit queue "${queue}": ${problem}`,
-    );
+    throw badLine(`priority ${priority} does not fit queue "${queue}": ${problem}`);
   }
 }
 
 function define<Value extends Item>(items: Map<string, Value>, name: string, item: Value): void {
-  if (items.has(name))
-    throw new TrubaError("BADVALUE", `an earlier line has the ${item.type} ${shown(name)} too`);
+  if (items.has(name)) throw badLine(`an earlier line has the ${item.type} ${shown(name)} too`);
   items.set(name, item);
 }
 
@@ -65,5 +60,5 @@ function defined<Value>(items: Map<string, Value>, type: string, name: string): 
   const item = items.get(name);
   if (item !== undefined) return item;
   const text = `no earlier line has the ${type} ${shown(name)}; export it too, or add the line ${JSON.stringify({ type, [type]: name })}`;
-  throw new TrubaError("BADVALUE", text);
+  throw badLine(text);
 }

@@ -46,7 +46,10 @@ function* additionsOf(path: readonly string[], value: Json): Generator<string> {
     JSON.stringify({ op: "add", path: pointerText(path), value: part });
   const whole = add(value);
   const fits = Buffer.byteLength(whole) + 2 <= limits.documentPatchMaxBytes;
-  if (fits || typeof value !== "object" || value === null) return yield whole;
+  if (fits || typeof value !== "object" || value === null) {
+    yield whole;
+    return;
+  }
   yield add(Array.isArray(value) ? [] : {});
   for (const [name, member] of Object.entries(value)) yield* additionsOf([...path, name], member);
 }
