@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { after, before, suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";
 import { connect, open } from "../../../src/index.ts";
+import { eventually } from "../../support/checks.ts";
 import { PostgresServer, noPostgres } from "../../support/postgres/postgres-server.ts";
 import { ServerProcess, notBuilt, run } from "../../support/processes/program.ts";
 import { TemporaryDirectory } from "../../support/resources.ts";
@@ -96,9 +97,11 @@ suite("export and import", { skip: notBuilt, concurrency: 2 }, () => {
     { skip: noPostgres },
     async () => {
       await using postgres = await PostgresServer.create();
-      await using server = await ServerProcess.start({
-        settings: `log: ${postgres.url}\ndocuments:\n  keep: disk\n`,
-      });
+      await using server = await ServerProcess.start({ settings: `log: ${postgres.url}\n` });
+      const refused = await shell(`import shop.jsonl --address ${server.address}`);
+      assert.match(refused.stderr, /DOCUMENTSOFF/);
+      await server.end("SIGTERM");
+      await server.start({ flags: ["--document-keep", "disk"] });
       const said = await output(`import shop.jsonl --address ${server.address}`);
       assert.match(said, /^Imported 4 queues, .*\nSkipped 1 workflow run/);
       const second = await output(`export --address ${server.address}`);
@@ -202,6 +205,46 @@ suite("export and import", { skip: notBuilt, concurrency: 2 }, () => {
     assert.match(first, /"key":\{"base64":"\/wA="\}/);
     await output("import - --data many", first);
     assert.deepEqual(restoredPart(await output("export --data many")), restoredPart(first));
+  });
+
+  test("an import stops at the first dead task that a worker takes", async () => {
+    await using server = await ServerProcess.start();
+    await using db = await connect(server.address);
+    const ran: string[] = [];
+    const jobs = db.queue("default");
+    jobs.work((task) => void ran.push(task.text()));
+    await jobs.count();
+    const dead = '{"type":"task","queue":"default","state":"dead","payload":{"text":"dead"}}\n';
+    const file = `{"type":"queue","queue":"default"}\n${dead.repeat(50)}`;
+    const { code, stderr } = await shell(`import - --address ${server.address}`, file);
+    assert.match(
+      stderr,
+      /another client is using the queue.*\nThe import is incomplete.*\n {2}truba clear/,
+    );
+    await eventually(() => ran.length > 0);
+    assert.deepEqual([code, ran], [1, ["dead"]]);
+  });
+
+  test("a damaged value is marked, the other items are exported, and the command fails", async () => {
+    const wal = join(folder.path, "damaged", "wal");
+    const valueFile = () => fs.readdirSync(wal).find((name) => /\.(val|pack)$/.test(name));
+    await using db = await open(join(folder.path, "damaged"), { partitions: 1 });
+    await db.queue("default").push("task".repeat(200));
+    await db.records().set("record", "record".repeat(200));
+    for (let count = 0; count < 20; count++) await db.records().set(`${count}`, "v".repeat(1e6));
+    // A backup writes the checkpoint that turns the first segment into a value file.
+    for await (const chunk of db.backup()) void chunk;
+    await eventually(() => valueFile() !== undefined);
+    await db.close();
+    const path = join(wal, must(valueFile()));
+    const bytes = fs.readFileSync(path);
+    for (const text of ["tasktask", "recordrecord"]) bytes[bytes.indexOf(text) + 100] = 0;
+    fs.writeFileSync(path, bytes);
+    const { code, stderr } = await shell("export damaged.jsonl --data damaged");
+    assert.match(stderr, /lacks the values of 2 items/);
+    const lines = linesIn(fs.readFileSync(join(folder.path, "damaged.jsonl"), "utf8"));
+    const damaged = lines.filter((line) => "damaged" in line).map(({ type }) => type);
+    assert.deepEqual([code, lines.length, damaged], [1, 23, ["task", "record"]]);
   });
 
   test("items whose time has passed are skipped and counted, and a leased task waits again", async () => {

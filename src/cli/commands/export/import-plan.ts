@@ -15,6 +15,7 @@ export class ImportPlan {
   readonly schedules: ItemOf<"schedule">[] = [];
   readonly counts = new LineCounts();
   readonly skipped = { run: 0, damaged: 0, expired: 0 };
+  hasDocuments = false;
   /** The numbers of the last lines with a dead or done task, and with a dead letter. */
   readonly lastLines = { ended: 0, letter: 0 };
 
@@ -25,6 +26,7 @@ export class ImportPlan {
     if (item.type === "queue") define(this.queues, item.create.queue, item);
     if (item.type === "kind") define(this.kinds, item.create.kind, item);
     if (item.type === "workflow") define(this.workflows, item.define.workflow, item);
+    if (item.type === "document") this.hasDocuments = true;
     if (item.type === "session") defined(this.kinds, "kind", item.open.kind);
     if (item.type === "schedule") {
       const { queue, kind, workflow, priority } = item.create;

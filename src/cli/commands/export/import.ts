@@ -24,8 +24,8 @@ import { ImportPlan } from "./import-plan.ts";
 import { TaskImport } from "./import-tasks.ts";
 import { writeItem } from "./import-writes.ts";
 
-/** Yields each item with the number and the size of its line. Throws CommandFailure. */
-type Pass = (label: string, lastLine?: number) => AsyncIterable<[Item, number, number]>;
+/** Yields each item with the size of its line. Throws CommandFailure. */
+type Pass = (label: string, lastLine?: number) => AsyncIterable<[item: Item, bytes: number]>;
 
 /** Throws CommandFailure. */
 export function runImport(file: string, given: NodeFlags & { data?: string }): Promise<void> {
@@ -35,13 +35,7 @@ export function runImport(file: string, given: NodeFlags & { data?: string }): P
     const folder = given.data === undefined ? undefined : await joinFolder(given.data, true);
     const flags = { ...given, address: given.data ?? given.address, ...present({ folder }) };
     await withClient(flags, async (client) => {
-      if (!supports(client.caller.channel.level, "taskDeaths"))
-        throw notSupported("taskDeaths", "an import");
-      const held = await heldData(client);
-      if (held !== undefined)
-        throw new CommandFailure(
-          `${cellText(flags.address)} already holds data, such as ${held}; nothing was imported. Choose an empty database, or stop this one's application and ${clearAdvice(flags)}`,
-        );
+      await checkTarget(client, plan, flags);
       await write(client, plan, passesOver(path)).catch((error: unknown) => {
         if (!(error instanceof TrubaError)) throw error;
         throw new CommandFailure(
@@ -78,11 +72,24 @@ async function checkFile(path: string, name: string): Promise<ImportPlan> {
   return plan;
 }
 
+async function checkTarget(client: NodeClient, plan: ImportPlan, flags: NodeFlags): Promise<void> {
+  const { caller } = client;
+  if (!supports(caller.channel.level, "taskDeaths")) throw notSupported("taskDeaths", "an import");
+  // A node on PostgreSQL refuses documents, unless it is set up for them.
+  if (plan.hasDocuments)
+    await caller.call("doc.put", { document: "default", value: "{}", dryRun: true });
+  const held = await heldData(client);
+  if (held === undefined) return;
+  throw new CommandFailure(
+    `${cellText(flags.address)} already holds data, such as ${held}; nothing was imported. Choose an empty database, or stop this one's application and ${clearAdvice(flags)}`,
+  );
+}
+
 function passesOver(path: string): Pass {
   return async function* (label, lastLine = Infinity) {
     if (lastLine === 0) return;
     for await (const { number, bytes } of linesWithProgress(path, label)) {
-      yield [itemOf(parseLine(bytes, true), Date.now()), number, bytes.length];
+      yield [itemOf(parseLine(bytes, true), Date.now()), bytes.length];
       if (number === lastLine) return;
     }
   };
@@ -120,7 +127,7 @@ async function write(client: NodeClient, plan: ImportPlan, pass: Pass): Promise<
     itemsBytes = 0;
     return Promise.all(items.splice(0).map((item) => writeItem(client, item)));
   };
-  for await (const [item, , bytes] of pass("Importing"))
+  for await (const [item, bytes] of pass("Importing"))
     if (item.type !== "task") {
       itemsBytes += bytes;
       if (items.push(item) === limits.pushPartMaxCount || itemsBytes > limits.pushPartMaxBytes)
