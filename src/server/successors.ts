@@ -9,11 +9,15 @@
 import { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import { type Clock, delay } from "../base/time/clock.ts";
-import type { RespClient } from "./resp/resp-client.ts";
+
+/** A connection. Its signal is aborted when it closes. */
+interface Client {
+  readonly gone: AbortSignal;
+}
 
 export class Successors {
   readonly #clock: Clock;
-  readonly #clients = new Set<RespClient>();
+  readonly #clients = new Set<Client>();
   /** Until this monotonic time, processes of the previous owner may still be connecting. */
   readonly #completeAtMs: number;
   #isFinal = false;
@@ -23,14 +27,14 @@ export class Successors {
     this.#completeAtMs = clock.monotonicMs() + (isTakeover ? limits.sharedReconnectMaxMs : 0);
   }
 
-  add(client: RespClient): void {
+  add(client: Client): void {
     if (client.gone.aborted || this.#clients.has(client)) return;
     this.#clients.add(client);
     client.gone.addEventListener("abort", () => this.#clients.delete(client));
   }
 
   /** Throws TrubaError STOPPED if it is too late. */
-  remove(client: RespClient): void {
+  remove(client: Client): void {
     if (this.#isFinal) throw new TrubaError("STOPPED", "the owner of the directory is stopping");
     this.#clients.delete(client);
   }

@@ -68,6 +68,17 @@ suite("programs with an archive", { skip: notBuilt }, () => {
       assert.equal(await place.archivedTasks(), 3);
     });
 
+  test("a script that ends without close waits through a brief outage", async () => {
+    using place = new Place();
+    await (await place.open()).close();
+    place.setStore("down");
+    await using script = place.script({}, push);
+    assert.ok(await script.says(/wait in the log/), script.text);
+    place.setStore("up");
+    assert.equal((await script.ended).code, 0);
+    assert.equal(await place.archivedTasks(), 1);
+  });
+
   test("a script that calls process.exit says so if its writes are not archived", async () => {
     using place = new Place();
     for (const [wait, expected] of [
