@@ -229,7 +229,10 @@ export class Shipper {
       const { clock } = this.#environment;
       // A script that ends without `close` still archives its last writes, with the same patience.
       const failingMs = clock.monotonicMs() - this.#failingSinceMs;
-      const keepsAlive = this.#hasEntries && failingMs < limits.archiveCloseMaxMs;
+      const keepsAlive =
+        this.failure === undefined
+          ? this.#hasEntries
+          : this.#parts.backlog.sinceMs !== undefined && failingMs < limits.archiveCloseMaxMs;
       const timer = maxMs < Infinity ? clock.after(maxMs, wake, keepsAlive) : undefined;
       this.#wake = wake;
     });

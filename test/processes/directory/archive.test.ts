@@ -13,7 +13,7 @@ import { eventually, refusal } from "../../support/checks.ts";
 import { textOf } from "../../support/processes/client.ts";
 import { Program } from "../../support/processes/library-program.ts";
 import { begin, notBuilt, run, runServe, ServerProcess } from "../../support/processes/program.ts";
-import { S3Server, noS3, s3Keys } from "../../support/processes/s3-server.ts";
+import { S3Server, noRclone, s3Keys } from "../../support/processes/s3-server.ts";
 import { freePort } from "../../support/resources.ts";
 import { byRound } from "../../support/round.ts";
 
@@ -91,20 +91,25 @@ suite("programs with an archive", { skip: notBuilt }, () => {
     }
   });
 
-  for (const store of ["a directory", "SeaweedFS"])
+  for (const store of ["a directory", "rclone"])
     test(
       `writes reach ${store} while Node's thread pool is blocked`,
-      { skip: store === "SeaweedFS" && noS3 },
+      { skip: store === "rclone" && noRclone },
       async () => {
         using place = new Place();
-        await using s3 = store === "SeaweedFS" ? await S3Server.start() : undefined;
+        await using s3 = store === "rclone" ? await S3Server.start(store) : undefined;
         const credentialsFile = join(place.path, "keys");
         const { accessKeyId, secretAccessKey } = s3Keys.writer;
         fs.writeFileSync(
           credentialsFile,
           `[default]\naws_access_key_id=${accessKeyId}\naws_secret_access_key=${secretAccessKey}`,
         );
-        const archive = s3 && { url: await s3.bucket(), endpoint: s3.endpoint, credentialsFile };
+        const archive = s3 && {
+          url: await s3.bucket(),
+          endpoint: s3.endpoint,
+          credentialsFile,
+          singleWriter: true,
+        };
         execFileSync("mkfifo", [join(place.path, "pipe")]);
         // A minute later, the node reads its keys again, and checks that its base still exists.
         const text = `await db.archived();

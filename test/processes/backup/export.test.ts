@@ -9,7 +9,7 @@ import { eventually } from "../../support/checks.ts";
 import { PostgresServer, noPostgres } from "../../support/postgres/postgres-server.ts";
 import { ServerProcess, notBuilt, run } from "../../support/processes/program.ts";
 import { TemporaryDirectory } from "../../support/resources.ts";
-import { fillShop, values } from "./shop.ts";
+import { fillShop, values } from "./export-shop.ts";
 
 // @inputs test/stored/
 
