@@ -62,12 +62,18 @@ async function heal({ process, history }: ArchiveClients, world: ArchiveWorld): 
   });
   history.ask(time.wallMs())(time.wallMs());
   await judgeRestore(world, Infinity);
-  // With a short `keep`, a base is due by its age during the check.
-  if (process.promisesAlive || world.shape.keepMs < limits.archiveKeepMs) return;
+  if (process.promisesAlive) return;
   // A base and its deletions may still be under way.
   await world.pass(quietMs);
+  // With a short `keep`, bases are due by their age. The node must be silent between two of them.
+  const intervalMs = world.shape.keepMs * limits.archiveBaseAgeRatio;
+  if (intervalMs < quietMs) {
+    const { baseAtMs } = process.report;
+    await world.until("a base that is due by its age", () => process.report.baseAtMs !== baseAtMs);
+    await world.pass(intervalMs / 4);
+  }
   const { requestsCount } = process;
-  await world.pass(quietMs);
+  await world.pass(Math.min(quietMs, intervalMs * 0.6));
   if (process.requestsCount > requestsCount)
     throw new SimulationError("an idle node without restore has sent a request");
   counts.idleChecks++;

@@ -247,6 +247,59 @@ suite("export and import", { skip: notBuilt, concurrency: 2 }, () => {
     assert.deepEqual([code, lines.length, damaged], [1, 23, ["task", "record"]]);
   });
 
+  test("a schedule of the default queue is exported and cleared before that queue is used", async () => {
+    const db = await open(join(folder.path, "unused"));
+    await db.queue("default").schedules.create("yearly", "tick", { cron: "0 0 1 1 *" });
+    await db.close();
+    await output("import - --data unused-copy", await output("export --data unused"));
+    assert.match(await output("export --data unused-copy"), /"schedule":"yearly"/);
+    assert.match((await shell("import shop.jsonl --data unused")).stderr, /already holds data/);
+    await output("clear --data unused --accept-data-loss");
+    await using again = await open(join(folder.path, "unused"));
+    assert.deepEqual(await again.schedules(), []);
+  });
+
+  test("of tasks with one key, a replacement wins, and a duplicate is reported", async () => {
+    const tasks = [
+      { key: "a", payload: { text: "replaced" }, state: "leased" },
+      { key: "a", payload: { text: "replacement" }, state: "delayed", waitsFor: 1 },
+      { key: "b", payload: { text: "first" } },
+      { key: "b", payload: { text: "duplicate" } },
+    ].map((task) => JSON.stringify({ type: "task", queue: "q", ...task }));
+    const file = ['{"type":"queue","queue":"q"}', ...tasks].join("\n");
+    const { stderr } = await shell("import - --data keys", file);
+    assert.match(stderr, /left out 1 task whose key an earlier task has/);
+    const payloads = linesIn(await output("export --data keys --only tasks")).map(
+      ({ payload }) => payload,
+    );
+    assert.deepEqual(payloads, [{ text: "replacement" }, { text: "first" }]);
+  });
+
+  test("a dead letter whose onDead hook has run does not get it again", async () => {
+    const letter = {
+      type: "task",
+      queue: "{q}",
+      state: "dead",
+      inDeadLetter: true,
+      payload: { text: "" },
+    };
+    const lines = [
+      { type: "queue", queue: "{q}", deadLetter: "{q}.dead", onDead: true },
+      { type: "queue", queue: "{q}.dead" },
+      letter,
+      { ...letter, awaitsOnDead: true },
+    ];
+    await output("import - --data letters", lines.map((line) => JSON.stringify(line)).join("\n"));
+    const tasks = linesIn(await output("export --data letters --only tasks"));
+    assert.deepEqual(
+      tasks.map(({ inDeadLetter, awaitsOnDead }) => [inDeadLetter, awaitsOnDead]),
+      [
+        [true, undefined],
+        [true, true],
+      ],
+    );
+  });
+
   test("items whose time has passed are skipped and counted, and a leased task waits again", async () => {
     const lines = [
       { type: "queue", queue: "q" },

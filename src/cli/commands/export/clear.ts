@@ -3,6 +3,7 @@ import { shellWord } from "../../../base/shell-word.ts";
 import { shown } from "../../../base/shown-value.ts";
 import { limits } from "../../../base/limits.ts";
 import { present } from "../../../base/present.ts";
+import { defaultName } from "../../../machines/queues/operations/queue-admin.ts";
 import { CommandFailure } from "../../command-failure.ts";
 import type { NodeFlags } from "../../connection-flags.ts";
 import { type NodeClient, withClient } from "../../library-client.ts";
@@ -62,10 +63,11 @@ async function* everything(client: NodeClient): AsyncGenerator<Held> {
   const { workflows } = await caller.call("workflow.definitions", {});
   const { kinds } = await caller.call("session.kinds", {});
   const targets = [
+    { queue: defaultName },
     ...workflows.map(({ workflow }) => ({ workflow })),
     ...kinds.map(({ kind }) => ({ kind })),
   ];
-  // The schedules of a queue go with it.
+  // The schedules of other queues go with them. The default queue may not exist yet.
   for (const target of targets)
     for await (const { schedule } of schedulesOf(caller, target)) {
       const remove = () => caller.call("schedule.delete", { schedule, ...target });

@@ -84,6 +84,10 @@ export class LineCounts {
     this.#counts.set(type, (this.#counts.get(type) ?? 0) + 1);
   }
 
+  has(type: LineType): boolean {
+    return this.#counts.has(type);
+  }
+
   /** Such as `2 queues, 5 tasks`. */
   get text(): string {
     const parts = lineTypes.flatMap((type) => {

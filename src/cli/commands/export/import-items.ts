@@ -4,6 +4,8 @@ import { limits } from "../../../base/limits.ts";
 import { shown } from "../../../base/shown-value.ts";
 import { suggestion } from "../../../base/suggestion.ts";
 import { detached } from "../../../machines/owner.ts";
+import { checkedRules } from "../../../machines/queues/queue-settings-check.ts";
+import type { QueueRules } from "../../../machines/queues/rows/queue-rules.ts";
 import { recordKey } from "../../../machines/records/record-request.ts";
 import { parseSessionId } from "../../../machines/sessions/session-id.ts";
 import { operationOf } from "../../../node/requests/request-operation.ts";
@@ -16,7 +18,7 @@ import { verbs } from "../../../protocol/verbs/verbs.ts";
 import { type Line, badLine, bytesIn, isObject } from "./export-format.ts";
 
 export type Item =
-  | { type: "queue"; create: RequestOf<"queue.create">; isPaused: boolean }
+  | { type: "queue"; create: RequestOf<"queue.create">; rules: QueueRules; isPaused: boolean }
   | TaskItem
   | { type: "schedule"; create: RequestOf<"schedule.create">; isPaused: boolean }
   | { type: "record"; key: Buffer; value: Buffer; expiresAtMs: number }
@@ -67,8 +69,10 @@ export function itemOf(line: Line, nowMs: number): Item {
     if (name !== "type" && !Object.hasOwn(known, name))
       throw badLine(`a ${type} has no field ${shown(name)}${suggestion(name, Object.keys(known))}`);
   switch (type) {
-    case "queue":
-      return { type, create: requestOf("queue.create", line), isPaused: line["paused"] === true };
+    case "queue": {
+      const create = requestOf("queue.create", line);
+      return { type, create, rules: checkedRules(create), isPaused: line["paused"] === true };
+    }
     case "task":
       return taskOf(line, nowMs);
     case "schedule":

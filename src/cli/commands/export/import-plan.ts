@@ -1,6 +1,5 @@
 /** What the check of a whole file finds: the items that others need, and what is left out. */
 import { shown } from "../../../base/shown-value.ts";
-import { checkedRules } from "../../../machines/queues/queue-settings-check.ts";
 import { priorityProblem } from "../../../machines/queues/rows/queue-rules.ts";
 import type { Int64 } from "../../../protocol/verbs/requests.ts";
 import { LineCounts, badLine } from "./export-format.ts";
@@ -15,7 +14,6 @@ export class ImportPlan {
   readonly schedules: ItemOf<"schedule">[] = [];
   readonly counts = new LineCounts();
   readonly skipped = { run: 0, damaged: 0, expired: 0 };
-  hasDocuments = false;
   /** The numbers of the last lines with a dead or done task, and with a dead letter. */
   readonly lastLines = { ended: 0, letter: 0 };
 
@@ -26,7 +24,6 @@ export class ImportPlan {
     if (item.type === "queue") define(this.queues, item.create.queue, item);
     if (item.type === "kind") define(this.kinds, item.create.kind, item);
     if (item.type === "workflow") define(this.workflows, item.define.workflow, item);
-    if (item.type === "document") this.hasDocuments = true;
     if (item.type === "session") defined(this.kinds, "kind", item.open.kind);
     if (item.type === "schedule") {
       const { queue, kind, workflow, priority } = item.create;
@@ -43,11 +40,7 @@ export class ImportPlan {
   }
 
   #checkPriority(queue: string, priority: Int64 = 0): void {
-    const { create } = defined(this.queues, "queue", queue);
-    const problem =
-      priority === 0 && create.priorityMin === undefined
-        ? undefined
-        : priorityProblem(checkedRules(create), priority);
+    const problem = priorityProblem(defined(this.queues, "queue", queue).rules, priority);
     if (problem === undefined) return;
     throw badLine(`priority ${priority} does not fit queue "${queue}": ${problem}`);
   }

@@ -46,12 +46,13 @@ export class TaskImport {
   }
 
   /**
-   * Whether the task will wait in a dead-letter queue. It is created after the dead tasks of that
-   * queue. The letters of a dead-letter queue could not be told apart, so they stay dead tasks.
+   * Whether the task will wait in a dead-letter queue. Such tasks are created after that queue's own
+   * dead tasks. If its own queue also receives dead letters, a pop there could take one of those. So
+   * it stays a dead task of its own queue.
    */
-  isLetter({ inDeadLetter, push: { queue } }: TaskItem): boolean {
-    const { deadLetter = "" } = must(this.#queues.get(queue)).create;
-    return inDeadLetter && this.#queues.has(deadLetter ?? "") && !this.#deadLetterQueues.has(queue);
+  isLetter(task: TaskItem): boolean {
+    const hasTarget = this.#queues.has(this.#settingsOf(task).deadLetter ?? "");
+    return task.inDeadLetter && hasTarget && !this.#deadLetterQueues.has(task.push.queue);
   }
 
   async add(task: TaskItem): Promise<void> {

@@ -50,7 +50,12 @@ export function runImport(file: string, given: NodeFlags & { data?: string }): P
 /** A pipe can be read only once, so it is copied. */
 async function seekablePath(file: string): Promise<string> {
   const path = file === "-" ? undefined : pathArgument("FILE", file);
-  if (path !== undefined && statSync(path).isFile()) return path;
+  const found = path === undefined ? undefined : statSync(path, { throwIfNoEntry: false });
+  if (path !== undefined && (found === undefined || found.isDirectory()))
+    throw badUsage(
+      `${cellText(path)} ${found ? "is a directory" : "does not exist"}; name a file that "truba export" has written`,
+    );
+  if (path !== undefined && found?.isFile() === true) return path;
   const copy = join(temporaryDirectory("-"), "import.jsonl");
   const source = path === undefined ? process.stdin : createReadStream(path);
   await pipeline(source, createWriteStream(copy));
@@ -76,7 +81,7 @@ async function checkTarget(client: NodeClient, plan: ImportPlan, flags: NodeFlag
   const { caller } = client;
   if (!supports(caller.channel.level, "taskDeaths")) throw notSupported("taskDeaths", "an import");
   // A node on PostgreSQL refuses documents, unless it is set up for them.
-  if (plan.hasDocuments)
+  if (plan.counts.has("document"))
     await caller.call("doc.put", { document: "default", value: "{}", dryRun: true });
   const held = await heldData(client);
   if (held === undefined) return;

@@ -5,16 +5,27 @@ import { limits } from "../../../base/limits.ts";
 import { present } from "../../../base/present.ts";
 import type { Caller } from "../../../client/caller.ts";
 import { scanReply } from "../../../client/resp/resp-responses.ts";
+import { defaultName } from "../../../machines/queues/operations/queue-admin.ts";
+import type { QueueStats } from "../../../protocol/results/queue-results.ts";
 import type { PeekedTask, RequestOf } from "../../../protocol/verbs/requests.ts";
 import type { NodeClient } from "../../library-client.ts";
 
 const count = limits.listMaxCount;
 
-export function queuesOf(caller: Caller) {
-  return paged(
+export async function* queuesOf(caller: Caller): AsyncGenerator<QueueStats> {
+  const listed = paged(
     async (from) => (await caller.call("queue.list", { count, ...from })).queues,
     ({ queue }) => queue,
   );
+  let hasDefault = false;
+  for await (const stats of listed) {
+    hasDefault ||= stats.queue === defaultName;
+    yield stats;
+  }
+  // The default queue is listed only after its first task, but it may have schedules before.
+  const unused = { queue: defaultName };
+  if (!hasDefault && (await schedulesOf(caller, unused).next()).done !== true)
+    yield await caller.call("queue.stats", unused);
 }
 
 export function documentsOf(caller: Caller) {
