@@ -1,5 +1,5 @@
 /** Finds the objects of an archive. All functions pass on the errors of the store. */
-import { TrubaError } from "../../base/errors.ts";
+import { TrubaError, hasCode } from "../../base/errors.ts";
 import type { ListOptions, ObjectStore } from "../../base/objects/object-store.ts";
 import {
   type Base,
@@ -66,9 +66,18 @@ async function listNumbers(
   options: ListOptions,
 ): Promise<number[]> {
   const numbers: number[] = [];
-  for await (const key of store.list(folder, options)) {
-    const number = numberOfKey(key);
-    if (number !== undefined) numbers.push(number);
+  let { after } = options;
+  for (;;) {
+    const from = after;
+    try {
+      for await (after of store.list(folder, { ...options, after })) {
+        const number = numberOfKey(after);
+        if (number !== undefined) numbers.push(number);
+      }
+      return numbers;
+    } catch (error) {
+      // If each failed page began the listing anew, a long one might never end on a flaky store.
+      if (after === from || !hasCode(error, "NOCONNECTION")) throw error;
+    }
   }
-  return numbers;
 }
