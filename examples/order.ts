@@ -3,7 +3,9 @@ import { json, open, workflow } from "../src/index.ts";
 import { charge, refund, release, reserve, ship } from "./shop.ts";
 
 await using db = await open("./order-data");
-const orders = db.workflows(workflow("order", { input: json<{ sku: string; cents: number }>() }));
+const input = json<{ sku: string; cents: number }>();
+// An outage fails the run without a rollback, and `db.retryExhaustedRuns()` continues it.
+const orders = db.workflows(workflow("order", { input, onExhausted: "fail" }));
 
 orders.work(async (ctx, { sku, cents }) => {
   try {

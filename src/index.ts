@@ -23,5 +23,5 @@ export type { StoreCredentials } from "./base/objects/store-place.ts";
 export type { Logger } from "./base/logger.ts";
 export type { TlsTrust } from "./base/network/network.ts";
 export type { Clock, Timer } from "./base/time/clock.ts";
-export { VirtualClock } from "./base/time/virtual-clock.ts";
+export { type UntilOptions, VirtualClock } from "./base/time/virtual-clock.ts";
 export * from "./client/public-names.ts";

@@ -1,4 +1,4 @@
-/** Decides which calls the console's retry dialog offers, and which of them begin ticked. */
+/** Decides which calls the console's retry dialog offers, and names them. */
 import { type DryRun, isSameRun } from "../src/protocol/retry-preview.ts";
 import type { ResponseOf } from "../src/protocol/verbs/requests.ts";
 import type { RunStep } from "../src/protocol/verbs/workflow-fields.ts";
@@ -54,20 +54,6 @@ export function repeatedLabels(run: Run, preview: Preview | undefined): string[]
     .filter((call) => isSameRun(call, run) && call.effect !== "keepOrSetAside")
     .map((call) => labelOf(call.map === undefined ? call : { type: "map", name: call.map }));
   return [...new Set(labels)];
-}
-
-/** Chooses a plain retry if it repeats every failed call, or if it is the only one possible. */
-export async function firstChoice(
-  run: Run,
-  previewOf: (choice: RetryChoice) => Promise<Preview>,
-): Promise<RetryChoice> {
-  const only = failedLabels(run);
-  if (only.length === 0) return {};
-  const plain = await previewOf({});
-  if (typeof plain === "string") return { only };
-  const repeated = new Set(repeatedLabels(run, plain));
-  if (only.every((label) => repeated.has(label))) return {};
-  return typeof (await previewOf({ only })) === "string" ? {} : { only };
 }
 
 function currentCalls({ steps = [] }: Run): RunStep[] {

@@ -24,8 +24,10 @@ async function answer(ctx, prompt) {
   // Conversations take turns in the queue. The run needs no worker while it waits there.
   const intent = await ctx.task("intent", modelCalls, prompt, { group: ctx.id });
   if (intent === "refund" && (await isApproved(ctx, "Refund this order?")))
-    await ctx.step("refund", ({ key }) =>
-      console.log(`Refunding, with the idempotency key ${key}`),
+    await ctx.step(
+      "refund",
+      ({ key }) => console.log(`Refunding, with the idempotency key ${key}`),
+      { onExhausted: "fail" }, // an outage must not drop an approved refund
     );
 
   const stream = async ({ emit, key, signal }) => {

@@ -231,6 +231,12 @@ export const errorKinds = {
     meaning:
       "The awaited run failed or was cancelled. The error's cause contains its state and its error.",
   },
+  EXHAUSTED: {
+    status: 409,
+    retryable: false,
+    meaning:
+      'The error of a run whose call with `onExhausted: "fail"` has used up its attempts. Nothing is undone, and a retry of the run continues that call.',
+  },
   NOKIND: {
     status: 404,
     retryable: false,

@@ -151,6 +151,8 @@ export const featureLevels = {
   historyTails: 4,
   /** A retry keeps the calls that it need not repeat: `only`, dry runs, and unreceived failures. */
   exactRetry: 4,
+  /** Only the library has changed for it. Its retry needs `exactRetry` and `taskStops`. */
+  onExhausted: 4,
   /** `ctx.map`: its compact records, and the note with the attempts that have no record. */
   maps: 4,
   /** A cancel keeps the run's deadline, and its grace limits all steps, also as a second cancel. */
@@ -172,6 +174,8 @@ export const featureLevels = {
   retryAll: 5,
   /** Searches by health, and the running tasks. Depends on the versions of the nodes. */
   queueHealth: 5,
+  /** The dry run of a cancel. Depends on the versions of the nodes. */
+  cancelDryRun: 5,
   /** An event stream marks its last item. Depends on the node's version, not on the cluster's level. */
   stoppedEvent: 5,
 } as const satisfies Record<string, Level>;

@@ -204,6 +204,12 @@ export const limits = {
   runListDefaultCount: 100,
   /** The runs that one request examines in a search by prefix, which takes a few milliseconds. */
   runSearchMaxCount: 4_096,
+  /** The default limit of `clock.until`, in real time. */
+  clockUntilDefaultMs: 20_000,
+  /** The real time that `clock.until` still waits once nothing is due. */
+  clockIdleMs: 250,
+  /** The requests in flight while all exhausted runs are retried. */
+  runRetriesInFlightCount: 16,
   /** Maximum length of the name of a step, a child workflow or a signal. */
   callNameMaxBytes: 100,
   /** Maximum version number of a workflow. */

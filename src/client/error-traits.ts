@@ -36,6 +36,10 @@ export function hasTraits({ name, traitsJson }: RecordedError): boolean {
   return traitsJson !== undefined || impliedClass(name) !== undefined;
 }
 
+export function isOfFatalError(traitsJson: string | undefined): boolean {
+  return parsedTraits(traitsJson).class === "FatalError";
+}
+
 export function restoreTraits(error: Error, traitsJson: string | undefined): void {
   const { class: name = impliedClass(error.name), members } = parsedTraits(traitsJson);
   const [, type] = classes.find(([each]) => each === name) ?? [];

@@ -7,6 +7,8 @@ export interface Running {
   close(): void;
   /** Only a worker has this. */
   stop?(options: StopOptions): Promise<void>;
+  /** @internal Likewise: the number of its handlers and steps whose code is running. */
+  readonly handlersCount?: number;
 }
 
 export interface FeedListener {

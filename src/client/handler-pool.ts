@@ -215,6 +215,11 @@ export abstract class HandlerPool<Subject> implements AsyncDisposable, Running {
     else onAbort(this.#signal, this.#stopTaking);
   }
 
+  /** @internal A step that was given up still has its attempt. */
+  get handlersCount(): number {
+    return this.isWorking() ? this.#watch.attempts.size : 0;
+  }
+
   /** Whether ordinary work should end soon, because a suspect waits for that. */
   protected get yieldsToSuspect(): boolean {
     return this.#suspensions.has(forSuspect);

@@ -136,6 +136,7 @@ export { RetryLater } from "./retry-later.ts";
 export type { RunEvent, RunEventsOptions } from "./workflows/event-reader.ts";
 export { Cancelled, TimeoutError } from "./workflows/errors.ts";
 export type { AskOptions } from "./workflows/asking.ts";
+export type { OnExhausted } from "./workflows/on-exhausted.ts";
 export type { GroupWorkflows } from "./workflows/group-workflows.ts";
 export type {
   BlockedRun,
@@ -144,6 +145,7 @@ export type {
   WorkflowWorkOptions,
 } from "./workflows/worker.ts";
 export type {
+  CancelDryRun,
   CancelOptions,
   DryRun,
   RetryOptions,
@@ -163,6 +165,7 @@ export type {
   ItemInfo,
   ItemState,
   RetriedCall,
+  RetriedRuns,
   RunError,
   RunEventSource,
   RunInfo,

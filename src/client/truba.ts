@@ -10,7 +10,7 @@ import { guardMethods } from "../base/surplus-arguments.ts";
 import type { KeyPlace } from "../protocol/heartbeat.ts";
 import type { QueueStats } from "../protocol/results/queue-results.ts";
 import type { ScheduleInfo } from "../protocol/results/schedule-results.ts";
-import type { WorkflowStats } from "../protocol/results/workflow-results.ts";
+import type { RetriedRuns, WorkflowStats } from "../protocol/results/workflow-results.ts";
 import {
   Caller,
   type CallLimits,
@@ -61,6 +61,8 @@ import type {
   WorkflowOptions,
   WorkflowTypes,
 } from "./workflows/definition.ts";
+import { describeWaits } from "./workflows/describe-waits.ts";
+import { retryExhausted } from "./workflows/retry-exhausted.ts";
 import { Workflows } from "./workflows/workflows.ts";
 
 /** Options of every client, however it is connected. */
@@ -91,6 +93,7 @@ export class Truba implements AsyncDisposable {
   readonly #leaseKeepers = new Map<string, LeaseKeeper>();
   readonly #running: Set<Running>;
   readonly #mountConsole: ClientWorld["mountConsole"];
+  readonly #unwatch: (() => void) | undefined;
   #closing: Promise<void> | undefined;
 
   /** For `connect`: waits up to `timeout` for the channel, and closes the database on failure. */
@@ -118,6 +121,11 @@ export class Truba implements AsyncDisposable {
       opentelemetry === undefined ? new Caller(parts) : new TracedCaller(parts, opentelemetry);
     this.#running = new HeldSet(world.hold);
     this.#sessionKeeper = new SessionKeeper(this.#caller);
+    this.#unwatch = world.clock.watch?.({
+      handlersCount: () =>
+        [...this.#running].reduce((sum, one) => sum + (one.handlersCount ?? 0), 0),
+      describeWaits: () => describeWaits(this.#caller),
+    });
     channel.onLoss?.((loss) => {
       this.#sessionKeeper.disconnected(loss);
       if (loss.failure !== undefined) this.#caller.retryNow();
@@ -199,6 +207,14 @@ export class Truba implements AsyncDisposable {
   async workflowDefinitions(options?: CallLimits): Promise<readonly WorkflowStats[]> {
     const limited = optionsOf(options, limitNames, "workflowDefinitions");
     return (await this.#caller.call("workflow.definitions", {}, limited)).workflows;
+  }
+
+  /**
+   * Retries the runs of all workflows that have failed with EXHAUSTED, as after an outage.
+   * @example const { retried, skipped } = await db.retryExhaustedRuns();
+   */
+  async retryExhaustedRuns(options?: CallLimits): Promise<RetriedRuns> {
+    return retryExhausted(this.#caller, optionsOf(options, limitNames, "retryExhaustedRuns"));
   }
 
   /**
@@ -334,6 +350,7 @@ export class Truba implements AsyncDisposable {
   }
 
   async #close(): Promise<void> {
+    this.#unwatch?.();
     for (const one of this.#running) one.close();
     // Give handlers a turn to react to their abort signals.
     await nextTurn(this.#caller.clock);

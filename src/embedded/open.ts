@@ -76,7 +76,7 @@ async function openExclusive(
 ): Promise<EmbeddedTruba> {
   const inMemory = options.memory === true;
   const givenClock = inMemory ? options.clock : undefined;
-  const clock = givenClock ?? new SystemClock();
+  const clock = givenClock?.forDatabase?.() ?? givenClock ?? new SystemClock();
   const random = new SystemRandom();
   const logger = nodeLoggerOf(options);
   const files = inMemory ? new MemoryFileSystem() : new NodeFileSystem(undefined, logger);

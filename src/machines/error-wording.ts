@@ -8,7 +8,7 @@ import { durationText } from "../base/time/duration.ts";
 import { recordsLimit } from "../protocol/history-limits.ts";
 import { priorityAdvice } from "../protocol/priority-advice.ts";
 import { earlyExpiryText } from "../protocol/push-rules.ts";
-import { remedyPhrases } from "../protocol/retry-preview.ts";
+import { choicesText, remedyPhrases } from "../protocol/retry-preview.ts";
 import { runText } from "../protocol/workflow-names.ts";
 import { type Outcome, type ErrorOutcome, errorOutcome } from "./outcome.ts";
 
@@ -46,6 +46,8 @@ const wordings: readonly (readonly [stored: RegExp, shown: string])[] = [
   [/^(session \{[^}]+\}\w+ was stored; epoch \d+) no longer has it/, "$1 no longer owns it"],
   [/^the group was applied before/, "the group was already applied"],
 ];
+
+const orCancel = "or cancel the run, which undoes its finished steps";
 
 /** Refusals since feature level 3. Only the name and the arguments are stored, as a JSON array. */
 const refusals = {
@@ -108,12 +110,12 @@ const refusals = {
   finalRun: {
     code: "RUNSTATE",
     text: (workflow: string, id: string) =>
-      `${runText({ workflow, id })} cannot be retried: its code caught the error and made further calls, or a scope has undone its work; cancel or remove it, or retry its failed calls with only, which needs feature level 4`,
+      `${runText({ workflow, id })} cannot be retried: its code caught the error and made further calls, or a scope has undone its work; go back with from, which also repeats the later calls, or retry its failed calls with only, which needs feature level 4, ${orCancel}`,
   },
   needsOnly: {
     code: "RUNSTATE",
     text: (workflow: string, id: string, failed: Listed, later: Listed, isFinal: boolean) =>
-      `${runText({ workflow, id })} ${isFinal ? "cannot be retried as a whole" : "would fail again"}: its code has gone on after the failure of ${listText(failed)}${later.count > 0 ? `, with ${listText(later)}` : ""}; unless that has made up for the failure, keep all other results and retry it ${remedyPhrases.only(failed.names)}${failed.count > failed.names.length ? `, or with all ${failed.count} that get lists as failedCalls` : ""}`,
+      `${runText({ workflow, id })} ${isFinal ? "cannot be retried as a whole" : "would fail again"}: its code has gone on after the failure of ${listText(failed)}${later.count > 0 ? `, with ${listText(later)}` : ""}; ${choicesText("only", "from", "cancel")}`,
   },
   /** Adds to another refusal, in its stored form. */
   orNewCode: {
@@ -124,17 +126,17 @@ const refusals = {
   onlyUndone: {
     code: "RUNSTATE",
     text: (workflow: string, id: string, call: string, from: string) =>
-      `${runText({ workflow, id })} cannot be retried: a scope, rollback or cancel has undone ${JSON.stringify(call)}; cancel it${from === "" ? ", since going back may repeat finished calls, which a dry run lists" : `, or do the undone work again by a retry ${remedyPhrases.from(from)}, after a dry run`}`,
+      `${runText({ workflow, id })} cannot repeat just its failed calls: a scope, rollback or cancel has undone ${JSON.stringify(call)}${from === "" ? "" : `, and a retry ${remedyPhrases.from(from)} would do the undone work again`}; ${choicesText("from", "cancel")}`,
   },
   onlySharedName: {
     code: "RUNSTATE",
     text: (workflow: string, id: string, name: string) =>
-      `${runText({ workflow, id })} cannot be retried: its code has gone on with one of several calls named ${JSON.stringify(name)}, which could get the result of another; cancel it, and name such calls by their items, as in ${JSON.stringify(`${name} 42`)}`,
+      `${runText({ workflow, id })} cannot repeat just its failed calls: its code has gone on with one of several calls named ${JSON.stringify(name)}, which could get the result of another (name such calls by their items, as in ${JSON.stringify(`${name} 42`)}); ${choicesText("from", "cancel")}`,
   },
   onlyIndexed: {
     code: "RUNSTATE",
     text: (workflow: string, id: string, map: string) =>
-      `${runText({ workflow, id })} cannot be retried: its code has gone on with the map ${JSON.stringify(map)}, whose items are named by their indexes, so one could get the result of another; cancel it, and give such a map the option key`,
+      `${runText({ workflow, id })} cannot repeat just its failed calls: its code has gone on with the map ${JSON.stringify(map)}, whose items are named by their indexes, so one could get the result of another (give such a map the option key); ${choicesText("from", "cancel")}`,
   },
   onlyRunning: {
     code: "RUNSTATE",
@@ -144,7 +146,7 @@ const refusals = {
   pastAnswer: {
     code: "RUNSTATE",
     text: (workflow: string, id: string, call: string) =>
-      `${runText({ workflow, id })} cannot go back past the question ${JSON.stringify(call)}, whose caller relies on its outcome; repeat only later calls, or cancel the run`,
+      `${runText({ workflow, id })} cannot go back past the question ${JSON.stringify(call)}, whose caller relies on its outcome; repeat only later calls, ${orCancel}`,
   },
   onlyChildInput: {
     code: "RUNSTATE",
@@ -159,13 +161,13 @@ const refusals = {
   lostChild: {
     code: "RUNSTATE",
     text: (workflow: string, id: string, child: string, isCancelled: boolean) =>
-      `${runText({ workflow, id })} would start the child ${JSON.stringify(child)} anew and repeat its finished steps, because that child was ${isCancelled ? "cancelled" : "removed"}; cancel the run, or, if those steps may take effect again, repeat this retry ${remedyPhrases.force}`,
+      `${runText({ workflow, id })} would start the child ${JSON.stringify(child)} anew and repeat its finished steps, because that child was ${isCancelled ? "cancelled" : "removed"}; cancel the run, which undoes its finished steps, or, if those steps may take effect again, repeat this retry ${remedyPhrases.force}`,
   },
   /** Adds to the advice of another refusal, in its stored form. */
   andForce: {
     code: "RUNSTATE",
     text: (refusal: string, child: string): string =>
-      `${rewordedText(refusal)}; that would repeat the finished steps of the cancelled or removed child ${JSON.stringify(child)}, so it is accepted only ${remedyPhrases.force}`,
+      `${rewordedText(refusal)}; a retry with only would repeat the finished steps of the cancelled or removed child ${JSON.stringify(child)}, so it is accepted only ${remedyPhrases.force}`,
   },
   rewindState: {
     code: "RUNSTATE",
@@ -219,7 +221,7 @@ const refusals = {
       name: string,
       isMap: boolean,
     ) =>
-      `${runText({ workflow, id })} cannot go back to ${JSON.stringify(from)}: that would also repeat the parallel call ${JSON.stringify(call)}, because only their order tells the ${isMap ? "items of the map" : "calls named"} ${JSON.stringify(name)} apart; use a plain retry for failed calls, or cancel the run, and ${isMap ? "give such a map the option key" : "name such calls by their items"}`,
+      `${runText({ workflow, id })} cannot go back to ${JSON.stringify(from)}: that would also repeat the parallel call ${JSON.stringify(call)}, because only their order tells the ${isMap ? "items of the map" : "calls named"} ${JSON.stringify(name)} apart; use a plain retry for failed calls, ${orCancel}, and ${isMap ? "give such a map the option key" : "name such calls by their items"}`,
   },
   rewindSignals: {
     code: "TOOMANY",
@@ -230,12 +232,12 @@ const refusals = {
   rewindBeyondLimit: {
     code: "SESSIONTOOLONG",
     text: (workflow: string, id: string, count: number, bytes: number, maxBytes: number) =>
-      `${runText({ workflow, id })} cannot go back: its history would have ${count} records of ${bytes} bytes; ${maxBytes === 0 ? "no maxBytes allows that, so cancel the run" : `the limits are ${recordsLimit(maxBytes)} and ${maxBytes}; deploy a higher maxBytes first`}`,
+      `${runText({ workflow, id })} cannot go back: its history would have ${count} records of ${bytes} bytes; ${maxBytes === 0 ? `no maxBytes allows that, so use a plain retry, ${orCancel}` : `the limits are ${recordsLimit(maxBytes)} and ${maxBytes}; deploy a higher maxBytes first`}`,
   },
   rewindItems: {
     code: "SESSIONTOOLONG",
     text: (workflow: string, id: string, items: number, count: number, bytes: number) =>
-      `${runText({ workflow, id })} cannot go back: it would start ${items} items again, and each needs ${limits.itemAllowanceBytes} bytes and ${limits.itemAllowanceCount} records; its history would have ${bytes} of at most ${limits.historyMaxBytes} bytes, and ${count} of ${limits.historyCapacityCount} records; repeat fewer calls, or cancel the run and start a new one`,
+      `${runText({ workflow, id })} cannot go back: it would start ${items} items again, and each needs ${limits.itemAllowanceBytes} bytes and ${limits.itemAllowanceCount} records; its history would have ${bytes} of at most ${limits.historyMaxBytes} bytes, and ${count} of ${limits.historyCapacityCount} records; repeat fewer calls, ${orCancel}, and start a new one`,
   },
   rewindFull: {
     code: "SESSIONTOOLONG",

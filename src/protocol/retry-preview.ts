@@ -10,6 +10,8 @@ export interface NamedRun {
   readonly id: string;
 }
 
+export type ListedCall = Pick<RetriedCall, "workflow" | "id" | "type" | "name" | "map">;
+
 /** The calls on which a retry has the same effect. */
 export interface EffectSection {
   /** Describes each one of them. */
@@ -51,8 +53,8 @@ export function effectSections({ calls }: DryRun): EffectSection[] {
 }
 
 /** Keeps the first few calls of each map, and counts the others by the map's name. */
-export function withShortMaps(calls: readonly RetriedCall[]): {
-  listed: RetriedCall[];
+export function withShortMaps(calls: readonly ListedCall[]): {
+  listed: ListedCall[];
   rests: [map: string, count: number][];
 } {
   const counts = new Map<string, number>();
@@ -100,18 +102,30 @@ export function isSameRun(a: NamedRun, b: NamedRun): boolean {
 export interface RetryAdvice {
   /** The run that they apply to, which may be a descendant of the one that was retried. */
   readonly run: NamedRun;
-  /** The message lists only the first few. `failedCalls` of the run has all. */
-  readonly only: readonly string[] | undefined;
+  /** The operator must choose among `only`, `from` and a cancel (`retry-choices.ts`). */
+  readonly isChoice: boolean;
+  /** Going back to this call would repeat only failed and undone work. */
   readonly from: string | undefined;
   readonly force: boolean;
 }
 
 /** The phrases by which a refusal names a remedy, for {@link adviceIn}. */
 export const remedyPhrases = {
-  only: (names: readonly string[]) => `with only ${JSON.stringify(names)}`,
+  choice: "compare their dry runs, and choose one of these",
   from: (name: string) => `with from ${JSON.stringify(name)}`,
   force: "with force",
 };
+
+/** What each request does to a run whose code has gone on after a failure. */
+export const choiceEffects = {
+  only: "a retry with only repeats the named calls, even if a later call has made up for them, and the later calls keep their results",
+  from: "a retry with from repeats the named call and all later ones, even those that have succeeded",
+  cancel: "a cancel undoes every finished call that has an undo, even those before the failure",
+} as const;
+
+export function choicesText(...choices: (keyof typeof choiceEffects)[]): string {
+  return `${remedyPhrases.choice}: ${choices.map((each) => choiceEffects[each]).join("; ")}`;
+}
 
 /** Reads the message of a RUNSTATE error. Names in it are JSON strings, and may contain any word. */
 export function adviceIn(message: string): RetryAdvice | undefined {
@@ -129,7 +143,8 @@ export function adviceIn(message: string): RetryAdvice | undefined {
   if (id === undefined || workflow === undefined) return undefined;
   return {
     run: { workflow, id },
-    only: namesAt(/\bonly \[[$\d, ]+\]/),
+    // Version 0.7.0 spells out a request instead.
+    isChoice: outline.includes(remedyPhrases.choice) || /\bwith (only \[|from \$)/.test(outline),
     from: namesAt(/\bfrom \$\d+/)?.[0],
     force: outline.includes(remedyPhrases.force),
   };

@@ -168,6 +168,8 @@ export type CallEvent = CallFacts &
         readonly startedAtMs: number;
         readonly untilMs: number;
         readonly error: RecordedError;
+        /** With `onExhausted: "fail"`: no attempt follows until the run is retried. */
+        readonly isLast?: true;
       }
     /** A signal did not match its schema, so the wait continues. */
     | { readonly event: "ignored"; readonly error: RecordedError }

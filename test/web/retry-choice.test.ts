@@ -1,10 +1,10 @@
-/** What the console ticks, warns of and advises, given the node's answers. */
+/** What the console offers and warns of, given the node's answers. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { rewordedText, storedRefusal } from "../../src/machines/error-wording.ts";
+import { choicesOf } from "../../src/protocol/retry-choices.ts";
 import { adviceIn, effectSections, needsConfirmation } from "../../src/protocol/retry-preview.ts";
 import type { RetriedCall } from "../../src/protocol/results/workflow-results.ts";
-import { type Preview, firstChoice } from "../../web/retry-choice.ts";
 
 const run = { workflow: "payroll", id: "may" };
 const listed = (name: string, facts: Partial<RetriedCall> = {}): RetriedCall => ({
@@ -18,23 +18,30 @@ const listed = (name: string, facts: Partial<RetriedCall> = {}): RetriedCall => 
 const dryRun = (...calls: RetriedCall[]) => ({ calls, omitted: 0 });
 
 suite("the preview of a retry", () => {
-  test("the failed calls are ticked unless a plain retry repeats them all", async () => {
-    const step = {
-      type: "step",
-      state: "failed",
-      attempts: 1,
-      startedAtMs: 1,
-      errors: [],
-    } as const;
-    const steps = ["a", "b"].map((name) => ({ ...step, name }));
-    const failed = { ...run, steps, failedCalls: ["a", "step:b"] };
-    const choice = (plain: Preview, exact: Preview = dryRun()) =>
-      firstChoice(failed, ({ only }) => Promise.resolve(only ? exact : plain));
-    const both = { only: ["step:a", "step:b"] };
-    assert.deepEqual(await choice(dryRun(listed("a"), listed("b"))), {});
-    assert.deepEqual(await choice(dryRun(listed("a"), listed("b", { id: "child" }))), both);
-    assert.deepEqual(await choice("refused"), both);
-    assert.deepEqual(await choice(dryRun(listed("a")), "refused"), {});
+  test("the choices go back to a failed item or scope, and never to a whole map", async () => {
+    const step = { state: "failed", attempts: 1, startedAtMs: 1, errors: [] } as const;
+    const item = { key: "a", name: "pay/a", state: "failed", startedAtMs: 1, cursor: 1 } as const;
+    const advice = { run, isChoice: true, from: undefined, force: false };
+    for (const [steps, from] of [
+      [[{ ...step, type: "step", name: "pay" }], "pay"],
+      [[{ ...step, type: "map", name: "pay", failedItems: [item] }], "pay/a"],
+      [
+        [
+          { ...step, type: "scope", name: "trip" },
+          { ...step, type: "scope", name: "leg", scope: "trip" },
+          { ...step, type: "step", name: "pay", scope: "leg" },
+        ],
+        "trip",
+      ],
+    ] as const) {
+      const choices = await choicesOf({ steps, failedCalls: ["pay"] }, advice, async () =>
+        dryRun(),
+      );
+      assert.deepEqual(
+        choices.map(({ request }) => request),
+        [{ only: ["pay"] }, { from }, { cancel: true }],
+      );
+    }
   });
 
   test("the most dangerous calls come first, and an incomplete list needs a confirmation", () => {
@@ -61,12 +68,12 @@ suite("the preview of a retry", () => {
   test("the node's advice is recognized, even if names look like advice", () => {
     const id = 'from "x" with force, only ["$0"] \\';
     const calls = { names: [id, "pay 3"], count: 2 };
-    const none = { run: { workflow: "w", id }, only: undefined, from: undefined, force: false };
+    const none = { run: { workflow: "w", id }, isChoice: true, from: undefined, force: false };
     for (const [{ text }, advice] of [
-      [storedRefusal("needsOnly", "w", id, calls, calls, true), { only: calls.names }],
+      [storedRefusal("needsOnly", "w", id, calls, calls, true), {}],
       [storedRefusal("onlyUndone", "w", id, id, "hotel"), { from: "hotel" }],
       [storedRefusal("onlyUndone", "w", id, id, ""), {}],
-      [storedRefusal("needsNewCode", "w", id), { force: true }],
+      [storedRefusal("needsNewCode", "w", id), { isChoice: false, force: true }],
     ] as const)
       assert.deepEqual(adviceIn(rewordedText(text)), { ...none, ...advice });
   });

@@ -1,12 +1,7 @@
 /** The dialog of a retry or of going back. It sends only a request whose dry run it has shown. */
 import { useLayoutEffect, useState } from "preact/hooks";
-import {
-  type NamedRun,
-  adviceIn,
-  isSameRun,
-  needsConfirmation,
-} from "../../src/protocol/retry-preview.ts";
-import { ResponseError, errorText } from "../http.ts";
+import { adviceIn, isSameRun, needsConfirmation } from "../../src/protocol/retry-preview.ts";
+import { errorText } from "../http.ts";
 import { Dialog } from "../parts/action.tsx";
 import { Notice } from "../parts/layout.tsx";
 import {
@@ -14,13 +9,14 @@ import {
   type RetryChoice,
   callsByName,
   failedLabels,
-  firstChoice,
   labelOf,
   offeredCalls,
   repeatedLabels,
 } from "../retry-choice.ts";
+import { previewOf, requestOf } from "../retry-requests.ts";
 import { type Answer, call } from "../verbs.ts";
 import { CallPicker } from "./call-picker.tsx";
+import { RetryChoices } from "./retry-choices.tsx";
 import { RetryEffects, RetryRefusal } from "./retry-effects.tsx";
 
 type RunDetails = Answer<"workflow.get">;
@@ -34,7 +30,7 @@ interface Checked {
 
 interface RetryProps {
   readonly run: RunDetails;
-  /** By default, the dialog begins with the failed calls. */
+  /** By default, the dialog begins with a plain retry. */
   readonly first?: RetryChoice;
 }
 
@@ -46,7 +42,6 @@ export function RetryDialog(props: RetryProps) {
   const anyAdvice = typeof preview === "string" ? adviceIn(preview) : undefined;
   const advice = anyAdvice && isSameRun(anyAdvice.run, run) ? anyAdvice : undefined;
   const from = targetOf(run, choice?.from);
-  const advisedFrom = targetOf(run, advice?.from);
   const calls = run.cancelRequested ? [] : offeredCalls(run);
   const labels = new Set(calls.map(labelOf));
   const isDangerous = dryRun !== undefined && needsConfirmation(dryRun);
@@ -74,10 +69,7 @@ export function RetryDialog(props: RetryProps) {
           This call runs again, and so do those that the code made after it had ended. Their open
           children and tasks are cancelled.{" "}
           {labels.has(from.label) && (
-            <button
-              type="button"
-              onClick={() => tick([...new Set([from.label, ...failedLabels(run)])])}
-            >
+            <button type="button" onClick={() => tick([from.label])}>
               Tick single calls instead
             </button>
           )}
@@ -96,17 +88,18 @@ export function RetryDialog(props: RetryProps) {
         {error !== undefined && <Notice>{errorText(error)} Nothing was retried.</Notice>}
         {dryRun && <RetryEffects run={run} dryRun={dryRun} />}
         {typeof preview === "string" && <RetryRefusal run={run} message={preview} />}
-        {advisedFrom && (
-          <p>
-            <button type="button" onClick={() => choose({ from: advisedFrom.label })}>
-              Preview going back to {advisedFrom.name}
-            </button>
-          </p>
+        {advice?.isChoice && (
+          <RetryChoices
+            run={run}
+            advice={advice}
+            goBack={(name) => choose({ from: targetOf(run, name)?.label })}
+            tickFailed={() => tick(failedLabels(run))}
+          />
         )}
-        {choice?.only?.length === 0 && run.state !== "waiting" && (
+        {(choice?.only ?? choice?.from) !== undefined && run.state !== "waiting" && (
           <p>
             <button type="button" onClick={() => choose({})}>
-              Preview a plain retry, as after a deploy
+              Preview a plain retry
             </button>
           </p>
         )}
@@ -132,7 +125,7 @@ function targetOf(run: RunDetails, name: string | undefined) {
   return step ? { name: step.name, label: labelOf(step) } : { name, label: name };
 }
 
-/** Makes the first choice, and loads the dry run of each choice. */
+/** Loads the dry run of each choice. */
 function useChoice({ run: shown, first }: RetryProps) {
   const [run, setRun] = useState(shown);
   const [choice, choose] = useState(first);
@@ -141,40 +134,16 @@ function useChoice({ run: shown, first }: RetryProps) {
     let isWanted = true;
     const load = async (): Promise<void> => {
       if (choice !== undefined) {
-        if (checked?.choice === choice) return undefined;
         const preview = await previewOf(run, choice);
         return isWanted ? setChecked({ choice, preview }) : undefined;
       }
       // The page may still show an earlier failure, whose calls have succeeded since.
       const current = await call("workflow.get", { workflow: run.workflow, id: run.id });
       setRun(current);
-      // The dry run of a large run is costly, so the one that has led to the choice is shown.
-      const previews = new Map<string, Preview>();
-      const made = await firstChoice(current, async (each) => {
-        const preview = await previewOf(current, each);
-        previews.set(JSON.stringify(each), preview);
-        return preview;
-      });
-      const preview = previews.get(JSON.stringify(made));
-      if (preview !== undefined) setChecked({ choice: made, preview });
-      return choose(made);
+      return choose({});
     };
     load().catch((error: unknown) => isWanted && setChecked({ choice, error }));
     return () => void (isWanted = false);
   }, [choice]);
   return { run, choice, choose, checked };
-}
-
-async function previewOf(run: NamedRun, choice: RetryChoice): Promise<Preview> {
-  if (choice.only?.length === 0) return "tick at least one call";
-  try {
-    return await call("workflow.dryrun", requestOf(run, choice));
-  } catch (error) {
-    if (error instanceof ResponseError && error.status < 500) return error.problem.detail;
-    throw error;
-  }
-}
-
-function requestOf({ workflow, id }: NamedRun, { only, from, force }: RetryChoice) {
-  return { workflow, id, from, force, only: only && JSON.stringify(only) };
 }

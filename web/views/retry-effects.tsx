@@ -1,6 +1,7 @@
 /** Shows what a retry would do to each call, or why it is refused. */
 import {
   type DryRun,
+  type ListedCall,
   type NamedRun,
   adviceIn,
   effectSections,
@@ -8,6 +9,7 @@ import {
   needsConfirmation,
   withShortMaps,
 } from "../../src/protocol/retry-preview.ts";
+import { causeIn } from "../../src/protocol/retry-choices.ts";
 import { Notice } from "../parts/layout.tsx";
 import { capitalized, countText, counted, sum } from "../text.ts";
 import { RunLink } from "./run-link.tsx";
@@ -18,9 +20,6 @@ const keptOpenMaxCount = 10;
 export function RetryEffects({ run, dryRun }: { run: NamedRun; dryRun: DryRun }) {
   const groups = effectSections(dryRun);
   const dangerousCount = sum(groups.map((group) => (group.isDangerous ? group.calls.length : 0)));
-  const hasReacted =
-    groups.some(({ isKept }) => isKept) &&
-    dryRun.calls.some(({ state, effect }) => state === "failed" && effect !== "keepOrSetAside");
   return (
     <>
       {dryRun.warning !== undefined && <Notice>{capitalized(dryRun.warning)}.</Notice>}
@@ -41,12 +40,6 @@ export function RetryEffects({ run, dryRun }: { run: NamedRun; dryRun: DryRun })
             : "Nothing that has succeeded will run again."}
         </p>
       )}
-      {hasReacted && (
-        <Notice mild>
-          The code went on after the failure, and the retry does not undo that. If a later call has
-          made up for a failed one, as a payment by other means would, untick the failed call.
-        </Notice>
-      )}
       {groups.map(({ text, isDangerous, isKept, calls }) => (
         <details key={text} open={!isKept || calls.length <= keptOpenMaxCount}>
           <summary class={isDangerous ? "bad" : undefined}>
@@ -61,7 +54,7 @@ export function RetryEffects({ run, dryRun }: { run: NamedRun; dryRun: DryRun })
   );
 }
 
-function Calls({ run, calls }: { run: NamedRun; calls: DryRun["calls"] }) {
+export function Calls({ run, calls }: { run: NamedRun; calls: readonly ListedCall[] }) {
   const { listed, rests } = withShortMaps(calls);
   return (
     <>
@@ -90,7 +83,7 @@ function Calls({ run, calls }: { run: NamedRun; calls: DryRun["calls"] }) {
 
 export function RetryRefusal({ run, message }: { run: NamedRun; message: string }) {
   const refused = adviceIn(message)?.run ?? run;
-  if (isSameRun(refused, run)) return <Notice>{capitalized(message)}.</Notice>;
+  if (isSameRun(refused, run)) return <Notice>{capitalized(causeIn(message))}.</Notice>;
   return (
     <Notice>
       The child run <RunLink run={refused} /> needs a retry of its own. Open it and retry it first,

@@ -11,6 +11,7 @@ import { type Column, CountLink, Table, rowsPerPage } from "../parts/table.tsx";
 import { usePolled } from "../polling.ts";
 import { capitalized, sum } from "../text.ts";
 import { call } from "../verbs.ts";
+import { RetryExhausted } from "./exhausted-runs.tsx";
 import { MapItem, MapItems } from "./map-items.tsx";
 import { RunSearch } from "./run-search.tsx";
 import { type RunQuery, RunTable } from "./run-table.tsx";
@@ -49,7 +50,9 @@ function WorkflowList() {
   ];
   return (
     <>
-      <Title>Workflows</Title>
+      <Title actions={workflows.some(({ failed }) => failed > 0) && <RetryExhausted />}>
+        Workflows
+      </Title>
       <Card>
         {workflows.length === 0 ? (
           <Empty>
@@ -80,7 +83,14 @@ function Runs({ workflow, query }: { workflow: string; query: Address["query"] }
     <>
       <Title
         parents={[["Workflows", href(["workflows"])]]}
-        actions={counts && <Start workflow={workflow} />}
+        actions={
+          counts && (
+            <>
+              {counts.failed > 0 && <RetryExhausted workflow={workflow} />}
+              <Start workflow={workflow} />
+            </>
+          )
+        }
       >
         {workflow}
       </Title>

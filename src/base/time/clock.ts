@@ -21,6 +21,18 @@ export interface Clock {
   afterOrLater?(delayMs: number, task: () => void, latestMs: number): Timer;
   /** Runs `task` once in the next turn of the event loop, after ready input has been read. */
   soon(task: () => void): void;
+  /** @internal The clock that a database uses instead, so that its timers differ from the program's. */
+  forDatabase?(): Clock;
+  /** @internal Lets `VirtualClock.until` see a database, until the returned function is called. */
+  watch?(user: ClockUser): () => void;
+}
+
+/** A database, as its clock sees it. */
+export interface ClockUser {
+  /** The number of steps and handlers whose code is running. */
+  handlersCount(): number;
+  /** A line for each of its first unfinished runs, which says what that waits for. */
+  describeWaits(): Promise<string[]>;
 }
 
 /** The result of `Clock.after`. */

@@ -6,14 +6,17 @@
  *     await using db = await open({ memory: true, clock });
  *     ...
  *     await clock.advance("1h");
+ *     const result = await clock.until(orders.result(id));
  *
  * A node checks its disk, its memory and the wall clock every second. In virtual time these change
  * only through an event: a call of `advance` or `shiftWall`, or an ordinary timer. So periodic
  * checks run on time for a few seconds after each event, and are then postponed until the next one.
  */
+import { limits } from "../limits.ts";
 import { guardMethods } from "../surplus-arguments.ts";
-import type { Clock, Timer } from "./clock.ts";
+import { type Clock, type ClockUser, type Timer } from "./clock.ts";
 import { durationExamples, durationSuggestion, readDuration } from "./duration.ts";
+import { SystemClock } from "./system-clock.ts";
 import { TrubaError } from "../errors.ts";
 import { shown } from "../shown-value.ts";
 
@@ -25,16 +28,25 @@ interface PendingTimer {
   readonly task: () => void;
 }
 
+/** Options of {@link VirtualClock.until}. */
+export interface UntilOptions {
+  /** The limit in real time: milliseconds, or a duration such as `"1m"`. Default 20 s. */
+  readonly timeout?: number | string;
+}
+
 /** After this many idle event loop turns, all pending work is considered finished. */
 const quietTurns = 3;
 
 /** Checks scheduled this soon after an event run on time, since one may start work for another. */
 const settleMs = 2_000;
 
-/** A clock for tests that moves only through {@link VirtualClock.advance}. */
+/** A run without a deadline is stored with the longest delay, which is not a real due time. */
+const horizonMs = limits.delayMaxMs / 2;
+
+/** A clock for tests that moves only through {@link VirtualClock.advance} and `until`. */
 export class VirtualClock implements Clock {
   static {
-    guardMethods(this, "clock", { only: ["advance", "shiftWall"] });
+    guardMethods(this, "clock", { only: ["advance", "until", "shiftWall"] });
   }
 
   readonly #startMs: number;
@@ -44,6 +56,10 @@ export class VirtualClock implements Clock {
   #eventMs = 0;
   #soon = 0;
   readonly #timers = new Set<PendingTimer>();
+  readonly #users = new Set<ClockUser>();
+  /** The timers that the program has set while a handler was running, as a fake service does. */
+  readonly #handlerTimers = new Set<PendingTimer>();
+  #isCalledByDatabase = false;
 
   /** `startMs`: the initial wall time, in milliseconds since 1970. */
   constructor(startMs = Date.UTC(2026, 0, 1)) {
@@ -101,18 +117,71 @@ export class VirtualClock implements Clock {
    * @example await clock.advance("3d");
    */
   async advance(duration: number | string): Promise<void> {
-    const end = this.#elapsedMs + advanceMs(duration);
+    const end = this.#elapsedMs + exactMs(duration, "the time to advance");
     this.#eventMs = this.#elapsedMs;
     await this.#untilIdle();
     for (let next = this.#first(end); next !== undefined; next = this.#first(end)) {
-      this.#elapsedMs = Math.max(this.#elapsedMs, this.#runsAt(next, end));
-      if (this.#elapsedMs >= next.latestAt) this.#eventMs = this.#elapsedMs;
-      this.#timers.delete(next);
-      next.task();
+      this.#fire(next, end);
       await this.#untilIdle();
     }
     this.#elapsedMs = end;
     await this.#untilIdle();
+  }
+
+  /**
+   * Advances the clock until `promise` settles, and settles like it. Time stands still while a step
+   * or handler is running, unless that waits for a timer of this clock. If nothing is left that
+   * could settle the promise, it rejects with an Error that says what the runs wait for.
+   * @example const parcel = await clock.until(orders.result("order-7"));
+   */
+  async until<T>(promise: PromiseLike<T>, options?: UntilOptions): Promise<T> {
+    const timeoutMs = untilTimeoutMs(promise, options);
+    const real = new SystemClock();
+    const startMs = real.monotonicMs();
+    let isSettled = false;
+    const settle = (): boolean => (isSettled = true);
+    promise.then(settle, settle);
+    this.#eventMs = this.#elapsedMs;
+    for (let busyAtMs = startMs; ;) {
+      // This also waits for real I/O. A real timer would not do, since a test may have faked those.
+      await this.#untilIdle();
+      if (isSettled) return promise;
+      const nowMs = real.monotonicMs();
+      const isWorking = this.#hasRealWork();
+      const next = this.#first(Infinity);
+      const hasNext = next && this.#runsAt(next, Infinity) < this.#elapsedMs + horizonMs;
+      if (isWorking || hasNext) busyAtMs = nowMs;
+      if (nowMs - startMs > timeoutMs)
+        throw await this.#unsettled(
+          `the promise has not settled within ${timeoutMs} ms of real time (timeout)${isWorking ? "; a step or handler is still running, and only clock.advance moves the time past it" : ""}`,
+        );
+      // The promise may depend on a little real I/O outside the handlers.
+      if (nowMs - busyAtMs > limits.clockIdleMs)
+        throw await this.#unsettled("nothing is due that could settle the promise");
+      if (hasNext && !isWorking) this.#fire(next, Infinity);
+    }
+  }
+
+  /** @internal */
+  forDatabase(): Clock {
+    const own = (set: () => Timer): Timer => {
+      this.#isCalledByDatabase = true;
+      const timer = set();
+      this.#isCalledByDatabase = false;
+      return timer;
+    };
+    return {
+      wallMs: () => this.wallMs(),
+      monotonicMs: () => this.monotonicMs(),
+      after: (delayMs, task) => own(() => this.after(delayMs, task)),
+      afterOrLater: (delayMs, task, latestMs) =>
+        own(() => this.afterOrLater(delayMs, task, latestMs)),
+      soon: (task) => this.soon(task),
+      watch: (user) => {
+        this.#users.add(user);
+        return () => void this.#users.delete(user);
+      },
+    };
   }
 
   /**
@@ -129,7 +198,36 @@ export class VirtualClock implements Clock {
     const at = setAt + Math.max(0, delayMs);
     const timer = { setAt, at, latestAt: Math.max(at, setAt + latestMs), task };
     this.#timers.add(timer);
-    return { cancel: () => this.#timers.delete(timer) };
+    if (!this.#isCalledByDatabase && this.#handlersCount() > 0) this.#handlerTimers.add(timer);
+    return { cancel: () => this.#remove(timer) };
+  }
+
+  #remove(timer: PendingTimer): void {
+    this.#timers.delete(timer);
+    this.#handlerTimers.delete(timer);
+  }
+
+  #fire(timer: PendingTimer, end: number): void {
+    this.#elapsedMs = Math.max(this.#elapsedMs, this.#runsAt(timer, end));
+    if (this.#elapsedMs >= timer.latestAt) this.#eventMs = this.#elapsedMs;
+    this.#remove(timer);
+    timer.task();
+  }
+
+  #handlersCount(): number {
+    return [...this.#users].reduce((sum, user) => sum + user.handlersCount(), 0);
+  }
+
+  /** Nothing shows what a handler awaits, so each of their timers stands for one of them. */
+  #hasRealWork(): boolean {
+    const count = this.#handlersCount();
+    if (count === 0) this.#handlerTimers.clear();
+    return count > this.#handlerTimers.size;
+  }
+
+  async #unsettled(cause: string): Promise<Error> {
+    const waits = await Promise.all([...this.#users].map((user) => user.describeWaits()));
+    return new Error([cause, ...waits.flat()].join("\n  "));
   }
 
   /** The next timer to run up to `end`. A tie goes to the timer that was set first. */
@@ -158,13 +256,28 @@ export class VirtualClock implements Clock {
   }
 }
 
+function untilTimeoutMs(promise: unknown, options: UntilOptions | undefined): number {
+  if (typeof (promise as Partial<PromiseLike<unknown>> | undefined)?.then !== "function")
+    throw new TrubaError(
+      "BADVALUE",
+      `the argument of until is ${shown(promise)}; it must be a promise`,
+    );
+  const { timeout = limits.clockUntilDefaultMs, ...others } = options ?? {};
+  if (typeof (options ?? {}) !== "object" || Object.keys(others).length > 0)
+    throw new TrubaError(
+      "BADVALUE",
+      `the options of until are ${shown(options)}; it accepts only { timeout }`,
+    );
+  return exactMs(timeout, "timeout of until");
+}
+
 /** Unlike other durations, a number is not rounded, because monotonic time is fractional. */
-function advanceMs(duration: number | string): number {
+function exactMs(duration: number | string, name: string): number {
   const isText = typeof duration === "string";
   const ms = isText ? readDuration(duration) : duration;
   if (ms !== undefined && Number.isFinite(ms) && ms >= 0) return ms;
   throw new TrubaError(
     "BADVALUE",
-    `the time to advance is ${shown(duration)}; it must be a non-negative number of milliseconds, or a duration such as ${durationExamples}${isText ? durationSuggestion(duration) : ""}`,
+    `${name} is ${shown(duration)}; it must be a non-negative number of milliseconds, or a duration such as ${durationExamples}${isText ? durationSuggestion(duration) : ""}`,
   );
 }

@@ -1,17 +1,17 @@
-/** What the REPL and the shell do around a retry: show its dry run, ask, and advise after a refusal. */
+/** What the REPL and the shell do around a retry: show its dry run, ask, and show the choices after a refusal. */
 import { isDeepStrictEqual } from "node:util";
 import { responseIn } from "../../client/resp/resp-responses.ts";
 import type { ResponseOf } from "../../protocol/verbs/requests.ts";
 import { RespError } from "../../protocol/resp/resp-reply.ts";
+import { type ChoiceRequest, choicesOf } from "../../protocol/retry-choices.ts";
 import {
   type DryRun,
   type NamedRun,
-  type RetryAdvice,
   adviceIn,
   needsConfirmation,
 } from "../../protocol/retry-preview.ts";
-import type { CommandSender } from "./command-sender.ts";
-import { dryRunText } from "./retry-text.ts";
+import { type CommandSender, NoReplyError } from "./command-sender.ts";
+import { choiceText, dryRunText } from "./retry-text.ts";
 
 /** The person at a terminal. */
 export interface Operator {
@@ -41,16 +41,33 @@ export async function reviewRetry(
   }
 }
 
-/** Returns the advice of a refusal, with all the failed calls instead of the first few. */
-export async function fullAdvice(
+/** If a refusal leaves a choice to the operator: what each choice would do. It prefers none. */
+export async function choicesAfter(
   sender: CommandSender,
   { code, text }: RespError,
-): Promise<RetryAdvice | undefined> {
+): Promise<string | undefined> {
   const advice = code === "RUNSTATE" && sender.supports("exactRetry") ? adviceIn(text) : undefined;
-  if (advice?.only === undefined) return advice;
+  if (advice?.isChoice !== true) return undefined;
   const { workflow, id } = advice.run;
-  const reply = await sender.ask(["WORKFLOW.GET", workflow, id]).catch(() => undefined);
-  if (reply === undefined || reply instanceof RespError) return advice;
-  const { failedCalls = advice.only } = responseIn(reply) as ResponseOf<"workflow.get">;
-  return { ...advice, only: failedCalls };
+  const previewOf = async (request: ChoiceRequest): Promise<DryRun | string> => {
+    const reply = await sender.ask(["WORKFLOW.DRYRUN", workflow, id, ...wordsOf(request)]);
+    if (!(reply instanceof RespError)) return responseIn(reply) as DryRun;
+    return "cancel" in request ? "this node cannot list what it would undo" : reply.text;
+  };
+  try {
+    const reply = await sender.ask(["WORKFLOW.GET", workflow, id]);
+    if (reply instanceof RespError) return undefined;
+    const run = responseIn(reply) as ResponseOf<"workflow.get">;
+    const choices = await choicesOf(run, advice, previewOf);
+    return choices.map((choice) => choiceText(choice, advice.run)).join("\n");
+  } catch (error) {
+    // The refusal itself describes the choices too.
+    if (error instanceof NoReplyError) return undefined;
+    throw error;
+  }
+}
+
+function wordsOf(request: ChoiceRequest): string[] {
+  if ("only" in request) return ["ONLY", JSON.stringify(request.only)];
+  return "from" in request ? ["FROM", request.from] : ["CANCEL"];
 }

@@ -6,24 +6,25 @@ import {
   isSameRun,
   withShortMaps,
 } from "../../protocol/retry-preview.ts";
+import type { Choice } from "../../protocol/retry-choices.ts";
 import { runText } from "../../protocol/workflow-names.ts";
+import type { AwaitedCall } from "../../protocol/results/workflow-results.ts";
 import { cellText, counted } from "../output.ts";
 
 /** In a preview, a long list of kept calls would push the dangerous ones off the screen. */
 const keptShownCount = 5;
+const undosShownCount = 10;
 
 /** Lists the calls by effect. Those of other runs than `run` name theirs. */
 export function dryRunText(dryRun: DryRun, run: NamedRun | undefined, isPreview = false): string {
+  if (dryRun.undos !== undefined) return undosText(dryRun, run, isPreview);
   const lines = effectSections(dryRun).flatMap(({ text, isDangerous, isKept, calls }) => {
     const { listed, rests } = withShortMaps(calls);
     const shown = isPreview && isKept ? listed.slice(0, keptShownCount) : listed;
     const restCount = listed.length - shown.length;
     return [
       `${isDangerous ? "WARNING: " : ""}${text} (${counted(calls.length, "call")}):`,
-      ...shown.map(
-        (call) =>
-          `  ${call.type} ${call.name}${run && isSameRun(call, run) ? "" : `, in ${runText(call)}`}`,
-      ),
+      ...shown.map((call) => callLine(call, run)),
       ...(restCount > 0 ? [`  and ${cellText(restCount)} more; workflow dryrun lists them`] : []),
       ...rests.map(
         ([map, count]) =>
@@ -37,4 +38,30 @@ export function dryRunText(dryRun: DryRun, run: NamedRun | undefined, isPreview 
       `WARNING: The list is too long, and leaves out ${counted(dryRun.omitted, "more call")}.`,
     );
   return lines.map(cellText).join("\n") || "No recorded call will run again.";
+}
+
+/** A heading and the dry run, indented. It is not a command, since that would be a recommendation. */
+export function choiceText({ request, preview }: Choice, run: NamedRun): string {
+  let heading = "A cancel";
+  if ("from" in request) heading = `A retry with from ${JSON.stringify(request.from)}`;
+  else if ("only" in request) heading = "A retry with only, if it names all failed calls";
+  const text = typeof preview === "string" ? cellText(preview) : dryRunText(preview, run, true);
+  const isRefused = typeof preview === "string" && !("cancel" in request);
+  return `\n${cellText(heading)}${isRefused ? " is refused" : ""}:\n${text.replaceAll(/^/gm, "  ")}`;
+}
+
+function undosText({ undos = [], omitted }: DryRun, run: NamedRun | undefined, isPreview: boolean) {
+  if (undos.length === 0) return "No finished call has an undo to run.";
+  const shown = isPreview ? undos.slice(0, undosShownCount) : undos;
+  const restCount = undos.length + omitted - shown.length;
+  const lines = [
+    `Will be undone (${counted(undos.length + omitted, "call")}):`,
+    ...shown.map((call) => callLine(call, run)),
+    ...(restCount > 0 ? [`  and ${cellText(restCount)} more`] : []),
+  ];
+  return lines.map(cellText).join("\n");
+}
+
+function callLine(call: AwaitedCall, run: NamedRun | undefined): string {
+  return `  ${call.type} ${call.name}${run && isSameRun(call, run) ? "" : `, in ${runText(call)}`}`;
 }

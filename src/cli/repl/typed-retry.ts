@@ -2,11 +2,9 @@
 import { responseIn } from "../../client/resp/resp-responses.ts";
 import { RespError, type RespReply } from "../../protocol/resp/resp-reply.ts";
 import type { DryRun } from "../../protocol/retry-preview.ts";
-import { cellText } from "../output.ts";
 import type { CommandSender } from "./command-sender.ts";
-import { type Operator, declinedText, fullAdvice, reviewRetry } from "./retry-review.ts";
+import { type Operator, declinedText, reviewRetry } from "./retry-review.ts";
 import { type TypedRequest, dryRunOf, runOf } from "./typed-line.ts";
-import { quotedWord } from "./words.ts";
 
 /** Sends the retry after its review. Rejects with NoReplyError. */
 export async function sendReviewed(
@@ -35,21 +33,4 @@ export async function sendReviewed(
     sender.consistency = consistency;
   }
   return sender.call(retry, signal);
-}
-
-/** The command that a refusal advises, ready to paste. */
-export async function advisedLine(
-  sender: CommandSender,
-  { verb }: TypedRequest,
-  refusal: RespError,
-): Promise<string | undefined> {
-  const advice = await fullAdvice(sender, refusal);
-  if (advice === undefined) return undefined;
-  const { run, only, from } = advice;
-  const name = `${quotedWord(run.workflow)} ${quotedWord(run.id)}`;
-  const line =
-    only === undefined
-      ? from && `workflow dryrun ${name} FROM ${quotedWord(from)}`
-      : `${verb.replace(".", " ")} ${name} ONLY ${JSON.stringify(only)}`;
-  return line && `  ${cellText(line)}`;
 }

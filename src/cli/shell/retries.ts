@@ -4,6 +4,7 @@
  */
 import { createInterface } from "node:readline";
 import { must } from "../../base/assert.ts";
+import { present } from "../../base/present.ts";
 import { responseIn } from "../../client/resp/resp-responses.ts";
 import type { ResponseOf } from "../../protocol/verbs/requests.ts";
 import type { DryRun } from "../../protocol/retry-preview.ts";
@@ -12,12 +13,11 @@ import type { NodeFlags } from "../connection-flags.ts";
 import { cellText, counted, jsonLine, print } from "../output.ts";
 import { callNamesJson } from "../repl/call-names.ts";
 import type { CommandSender } from "../repl/command-sender.ts";
-import { type Operator, declinedText, fullAdvice, reviewRetry } from "../repl/retry-review.ts";
+import { type Operator, choicesAfter, declinedText, reviewRetry } from "../repl/retry-review.ts";
 import { dryRunText } from "../repl/retry-text.ts";
-import { runCommandLine } from "./command-line.ts";
 import { outcomeOf } from "./outcomes.ts";
 import { Refusal, VerbRequests } from "./requests.ts";
-import { type ShellVerb, shellVerbs } from "./shell-verbs.ts";
+import { verbNamed } from "./shell-verbs.ts";
 import type { Values } from "./values.ts";
 
 export interface RetryFlags extends NodeFlags {
@@ -82,6 +82,7 @@ export class Retries {
       calls: parts.flatMap(({ calls }) => calls),
       omitted: parts.reduce((sum, { omitted }) => sum + omitted, 0),
       ...(warnings.length > 0 && { warning: warnings.join("; ") }),
+      ...present({ undos: parts[0]?.undos }),
     };
   }
 
@@ -109,9 +110,11 @@ export class Retries {
     } catch (error) {
       if (!(error instanceof CommandFailure) || error.exitCode === noConnectionExitCode)
         throw error;
-      const command = error instanceof Refusal ? await this.#advisedCommand(error) : undefined;
-      const message = error.message + (command === undefined ? "" : `\n  ${cellText(command)}`);
-      if (this.#values["id"] !== undefined) throw new CommandFailure(message, error.exitCode);
+      const { message } = error;
+      if (this.#values["id"] !== undefined) {
+        const choices = error instanceof Refusal && (await choicesAfter(this.#sender, error.reply));
+        throw new CommandFailure(choices ? `${message}\n${choices}` : message, error.exitCode);
+      }
       this.#refused.add(id);
       process.exitCode = 1;
       process.stderr.write(`truba: ${message}\n`);
@@ -119,25 +122,9 @@ export class Retries {
     }
   }
 
-  async #advisedCommand({ reply }: Refusal): Promise<string | undefined> {
-    const advice = await fullAdvice(this.#sender, reply);
-    if (advice === undefined) return undefined;
-    const { run, only, from } = advice;
-    const flags = this.#flags;
-    if (only === undefined) return from && runCommandLine("dryrun", run, ["--from", from], flags);
-    // A name that looks like an array must be inside one.
-    const words = only.map((name) => (/^\s*\[/.test(name) ? JSON.stringify([name]) : name));
-    const options = words.flatMap((word) => ["--only", word]);
-    return runCommandLine(flags.dryRun === true ? "dryrun" : "retry", run, options, flags);
-  }
-
   #print(response: object, text: string): Promise<void> {
     return print(this.#flags.json === true ? jsonLine(response) : `${text}\n`);
   }
-}
-
-function verbNamed(wanted: string): ShellVerb {
-  return must(shellVerbs.find(({ name }) => name === wanted));
 }
 
 const terminal: Operator = {

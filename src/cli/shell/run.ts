@@ -18,6 +18,7 @@ import {
   runListText,
 } from "../repl/run-text.ts";
 import { runCommandLine } from "./command-line.ts";
+import { retryExhausted } from "./exhausted-retries.ts";
 import { emptyText, outcomeOf } from "./outcomes.ts";
 import { VerbRequests } from "./requests.ts";
 import { Retries, type RetryFlags } from "./retries.ts";
@@ -33,6 +34,10 @@ export async function runVerb(
   flags: RetryFlags & { readonly all?: boolean },
 ): Promise<void> {
   const sender = await connectSender(flags, "truba-shell");
+  if (verb.name === "workflow.retry" && values["exhausted"] === true) {
+    const workflow = values["workflow"] as string | undefined;
+    return retryExhausted(sender, workflow, flags).finally(() => sender.close());
+  }
   if (verb.name === "workflow.retry" || verb.name === "workflow.dryrun") {
     const dryRun = flags.dryRun === true || verb.name === "workflow.dryrun";
     return new Retries(sender, values, { ...flags, dryRun }).run().finally(() => sender.close());

@@ -1,5 +1,6 @@
 /** The verbs that are available as shell commands, and the names of their flags. */
-import { choice, list, text } from "../../protocol/verbs/field.ts";
+import { must } from "../../base/assert.ts";
+import { choice, flag, list, text } from "../../protocol/verbs/field.ts";
 import { defineVerbs, type VerbFacts, type VerbField } from "../../protocol/verbs/verb-facts.ts";
 import { verbs } from "../../protocol/verbs/verbs.ts";
 
@@ -26,17 +27,21 @@ const recordList = defineVerbs(
 
 const retry = verbs["workflow.retry"];
 
-/** The shell can also retry all runs in a state, one after the other: see retries.ts. */
+/** The shell can also retry many runs, one after the other: see retries.ts and exhausted-retries.ts. */
 const workflowRetry = defineVerbs(retry, {
   "workflow.retry": {
     ...retry,
     request: {
       ...retry.request,
+      workflow: retry.request.workflow.optional(),
       id: retry.request.id.optional(),
       state: choice(
         ["failed", "blocked", "waiting"],
         "retry all runs in this state, instead of one",
       ).option("STATE"),
+      exhausted: flag(
+        'retry all runs that onExhausted "fail" has failed, in one workflow or in all',
+      ).option("EXHAUSTED"),
     },
   },
 });
@@ -58,6 +63,10 @@ export const shellVerbs: readonly ShellVerb[] = Object.entries<VerbFacts>({
 })
   .filter(([, { group, help }]) => group !== "documents" && !internal.test(help))
   .map(([name, facts]) => ({ ...facts, name }));
+
+export function verbNamed(wanted: string): ShellVerb {
+  return must(shellVerbs.find(({ name }) => name === wanted));
+}
 
 /** The fields that a user can give. */
 export function offeredFields({ fields }: ShellVerb): readonly VerbField[] {

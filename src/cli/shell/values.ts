@@ -76,9 +76,15 @@ export function checkTaskName(
     throw badUsage("give either TASK or --task-key");
 }
 
-/** Throws CommandFailure unless a retry names either one run or a state. */
-export function checkRetried({ name }: ShellVerb, { id, state, from }: Values): void {
+/** Throws CommandFailure unless a retry names one run, a state, or the exhausted runs. */
+export function checkRetried({ name }: ShellVerb, values: Values): void {
   if (name !== "workflow.retry") return;
+  const { workflow, id, state, from, only, force, exhausted } = values;
+  if (exhausted === true) {
+    if ((id ?? state ?? from ?? only ?? force) === undefined) return;
+    throw badUsage("--exhausted accepts a WORKFLOW, but no ID, --state, --only, --from or --force");
+  }
+  if (workflow === undefined) throw badUsage("give WORKFLOW, or --exhausted");
   if ((id === undefined) === (state === undefined)) throw badUsage("give either ID or --state");
   if (state === "waiting" && from === undefined) throw badUsage("--state waiting needs --from");
 }

@@ -12,6 +12,7 @@ import type {
   WorkflowDefinition,
   WorkflowTypes,
 } from "./definition.ts";
+import type { OnExhausted } from "./on-exhausted.ts";
 
 /** A value as it comes back from the history, where it is JSON: a Date becomes text. */
 export type Recorded<Value> = Value extends Json
@@ -44,12 +45,14 @@ export interface StepContext<Event = unknown> {
   emit(this: void, value: Event): Promise<void>;
 }
 
-/** Options of `ctx.step`. Its undo has the same attempts, back-off and timeout. */
+/** Options of `ctx.step`. Its undo has the same attempts, back-off, timeout and `onExhausted`. */
 export interface StepOptions<Result> {
   /** The maximum number of attempts, 1 to 1,000. Default 10. */
   readonly attempts?: number;
   /** The delay after a failed attempt, doubled each time, with jitter. Default 1 s to 5 min. */
   readonly backoff?: BackoffOptions;
+  /** Whether the last failed attempt throws, or fails the run. Default: as in the workflow. */
+  readonly onExhausted?: OnExhausted;
   /** The time limit of one attempt, after which it fails and its signal aborts. Default: none. */
   readonly timeout?: Duration;
   /** Compensates for the completed step, in a stopped scope, in `rollback` and after a cancel. */
@@ -84,6 +87,8 @@ export interface TaskCallOptions<Result> {
   readonly maxDeliveries?: number;
   /** Overrides the `backoff` of the queue's workers. */
   readonly backoff?: BackoffOptions;
+  /** Whether a task that dies of its failures throws, or fails the run. Default: as in the workflow. */
+  readonly onExhausted?: OnExhausted;
   /** The task's priority. Default 0. */
   readonly priority?: Int64;
   /** A group's tasks are delivered in order, one at a time. */
@@ -192,7 +197,7 @@ export interface WorkflowContext<Types extends WorkflowTypes = WorkflowTypes> {
   uuid(): string;
   /**
    * Runs `work` at least once, and records its result once. If the last attempt fails, it throws
-   * an Error with the name, message and code of that attempt's error.
+   * an Error with the name, message and code of that attempt's error, unless `onExhausted` is "fail".
    * @example const payment = await ctx.step("charge", ({ key }) => charge(key), { undo: refund });
    */
   step<Result>(

@@ -11,6 +11,7 @@ import { jsonText } from "../json-value.ts";
 import { nameGiven, type NamesOf, optionsOf } from "../options.ts";
 import { keepLimitsOf } from "../queues/queue-policies.ts";
 import { SchemaValues } from "../values.ts";
+import { type OnExhausted, onExhaustedGiven } from "./on-exhausted.ts";
 
 export type Schema = StandardSchemaV1 | undefined;
 export type Schemas = Readonly<Record<string, StandardSchemaV1>> | undefined;
@@ -108,6 +109,11 @@ export interface WorkflowOptions<
    * Bytes of events that a run keeps, up to 16 MiB; the oldest are dropped first. Default 1 MiB.
    */
   readonly eventsBytes?: number;
+  /**
+   * With `"fail"`, a call that has used up its attempts fails the run instead of throwing, so the
+   * code does not react to an outage. A step or task may override it. Default `"throw"`.
+   */
+  readonly onExhausted?: OnExhausted;
   /** The version of its code, from 1. A run keeps the one that it was started with. Default 1. */
   readonly version?: number;
   /** How long the id and result of a finished run are kept, at least 1 s. Default 1 day. */
@@ -150,6 +156,7 @@ const workflowNames: NamesOf<AnyOptions> = {
   questions: true,
   events: true,
   eventsBytes: true,
+  onExhausted: true,
   version: true,
   keep: true,
   keepBytes: true,
@@ -201,6 +208,8 @@ export interface WorkflowDefinition<Types extends WorkflowTypes = WorkflowTypes>
   readonly input: WorkflowValue;
   readonly result: WorkflowValue;
   readonly events: WorkflowValue;
+  /** @internal */
+  readonly onExhausted: OnExhausted | undefined;
   /** @internal Throws TrubaError BADVALUE for a name that its schemas lack. */
   signal(name: string): WorkflowValue;
   /** @internal Likewise. */
@@ -250,14 +259,25 @@ export function workflow<
     input: new WorkflowValue(given.input, `the input of ${of}`),
     result: new WorkflowValue(given.result, `the result of ${of}`),
     events: new WorkflowValue(given.events, `an event of ${of}`),
+    onExhausted: onExhaustedGiven(given.onExhausted, of),
     question: questionsGiven(given.questions, of),
     signal(signal) {
-      if (signals === undefined || Object.hasOwn(signals, signal))
-        return new WorkflowValue(signals?.[signal], `signal "${signal}" of ${of}`);
+      const plain = signals && plainSignalName(Object.keys(signals), signal);
+      if (signals === undefined || plain !== undefined)
+        return new WorkflowValue(signals?.[plain ?? signal], `signal "${signal}" of ${of}`);
       const text = `${of} has no signal ${shown(signal)}; it has ${Object.keys(signals).join(", ")}`;
       throw new TrubaError("BADVALUE", text);
     },
   };
+}
+
+/** A sender may name a wait as `get` shows it, with its item and its number: `sign/bob/signed#2`. */
+function plainSignalName(names: readonly string[], given: string): string | undefined {
+  if (names.includes(given)) return given;
+  const whole = given.replace(/#\d+$/, "");
+  const isInItem = (name: string): boolean =>
+    whole.endsWith(`/${name}`) && whole.slice(0, -name.length - 1).includes("/");
+  return names.find((name) => name === whole || isInItem(name));
 }
 
 function questionsGiven(given: QuestionSchemas, of: string): WorkflowDefinition["question"] {

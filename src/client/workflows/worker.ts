@@ -21,6 +21,7 @@ import { CacheBudget, RunCache } from "./run-cache.ts";
 import { RunDelivery } from "./runner/delivery.ts";
 import type { DeliveryHost } from "./runner/delivery-end.ts";
 import { recall } from "./runner/delivery-start.ts";
+import { renamedFailure } from "./runner/renamed-failures.ts";
 import { Replay } from "./runner/replay.ts";
 import { SharedOutput } from "./runner/shared-output.ts";
 
@@ -286,7 +287,7 @@ async function reasonToBlock(
     });
     await replay.run(records);
     await replay.checkKeptNames();
-    return undefined;
+    return renamedFailure(replay);
   } catch (error) {
     return errorText(error);
   }

@@ -9,9 +9,11 @@ import { fullRunPage } from "../../protocol/run-page.ts";
 import type { ResponseOf } from "../../protocol/verbs/requests.ts";
 import { checkTag } from "../../protocol/text-formats.ts";
 import type {
+  AwaitedCall,
   ItemInfo,
   ItemState,
   RetriedCall,
+  RetriedRuns,
   RunInfo,
   RunState,
   RunFields,
@@ -58,6 +60,7 @@ import {
   type WorkflowTypes,
 } from "./definition.ts";
 import { type RunEvent, runEvents, type RunEventsOptions } from "./event-reader.ts";
+import { retryExhausted } from "./retry-exhausted.ts";
 import {
   type BlockedRun,
   checkRuns,
@@ -76,6 +79,14 @@ export interface CancelOptions extends WriteOptions {
    * and count as unfinished. It also shortens an earlier cancel. Default: each step's own `grace`.
    */
   readonly grace?: Duration;
+}
+
+/** The result of `cancelDryRun`. */
+export interface CancelDryRun {
+  /** The calls whose undos would run, those of unfinished children included. */
+  readonly undos: readonly AwaitedCall[];
+  /** The number of calls beyond the limit of that list. */
+  readonly omitted: number;
 }
 
 /** Options of `retry`. */
@@ -105,7 +116,7 @@ export interface DryRun {
   readonly calls: readonly RetriedCall[];
   /** The number of calls beyond the limit of that list. */
   readonly omitted: number;
-  /** Present if the retry would cancel the run, which is past its timeout. */
+  /** Present if the code went on after a repeated failure, or the retry would cancel a late run. */
   readonly warning?: string;
 }
 
@@ -270,12 +281,13 @@ export class Workflows<Types extends WorkflowTypes = WorkflowTypes> {
   ): Promise<Signalled>;
   /**
    * Sends a signal, which is kept until the run waits for it. Its default value is `true`. Rejects
-   * with RUNSTATE if the run has finished.
+   * with RUNSTATE if the run has finished. To reach one item of a map, put the map's name and the
+   * item's key in front, as in `sign/bob/signed`.
    * @example await orders.signal("order-7", "approved", { by: "ann" });
    */
   signal<Name extends keyof Types["signals"] & string>(
     id: string,
-    name: Name,
+    name: Name | `${string}/${string}/${Name}`,
     ...value: ValueArguments<Types["signals"][Name]["in"], WriteOptions>
   ): Promise<void>;
   async signal(
@@ -434,6 +446,17 @@ export class Workflows<Types extends WorkflowTypes = WorkflowTypes> {
   }
 
   /**
+   * Lists what a cancel would undo, and changes nothing. Needs a node of version 0.8.0 or later.
+   * @example console.table((await orders.cancelDryRun("order-7")).undos);
+   */
+  async cancelDryRun(id: string, options?: CallLimits): Promise<CancelDryRun> {
+    const given = optionsOf(options, limitNames, "cancelDryRun");
+    const request = { ...runRequest(this.#definition, id), cancel: true };
+    const { undos = [], omitted } = await this.#caller.call("workflow.dryrun", request, given);
+    return { undos, omitted };
+  }
+
+  /**
    * Lists what a retry with these options would do, and changes nothing. Rejects as that retry would.
    * @example
    * for (const { id } of await orders.list({ state: "failed" }))
@@ -443,10 +466,8 @@ export class Workflows<Types extends WorkflowTypes = WorkflowTypes> {
   /**
    * Repeats the failed calls of a failed run with fresh attempts, or retries a blocked run now. With
    * `only` or `from`, the run may also be waiting. Rejects with RUNSTATE in other states, or if a
-   * retry cannot help; the message then names the remedy.
-   * @example
-   * const { failedCalls } = await orders.get("order-7");
-   * if (failedCalls) await orders.retry("order-7", { only: failedCalls });
+   * retry cannot help; the message then names the choices.
+   * @example for (const { id } of await orders.list({ state: "failed" })) await orders.retry(id);
    */
   retry(id: string, options?: RetryOptions): Promise<void>;
   async retry(id: string, options?: RetryOptions): Promise<DryRun | void> {
@@ -459,6 +480,16 @@ export class Workflows<Types extends WorkflowTypes = WorkflowTypes> {
     };
     if (dryRun) return this.#caller.call("workflow.dryrun", request, { signal: given.signal });
     return void (await this.#caller.call("workflow.retry", request, given));
+  }
+
+  /**
+   * Retries every run of this workflow that has failed with EXHAUSTED, as after an outage. If such a
+   * run has failed its parent too, the parent is retried, which resumes both.
+   * @example const { retried, skipped } = await orders.retryExhausted();
+   */
+  async retryExhausted(options?: CallLimits): Promise<RetriedRuns> {
+    const limited = optionsOf(options, limitNames, "retryExhausted");
+    return retryExhausted(this.#caller, limited, this.name);
   }
 
   /**
@@ -481,7 +512,7 @@ export class Workflows<Types extends WorkflowTypes = WorkflowTypes> {
 
   /**
    * Replays every unfinished run with this code, without running a step, and lists the runs that it
-   * would block. Not in browsers.
+   * would block, or whose failed call it no longer makes. Not in browsers.
    * @example for (const { id, reason } of await orders.check(newCode)) console.error(id, reason);
    */
   async check(code: WorkflowFunction<Types>, options?: CallLimits): Promise<readonly BlockedRun[]> {

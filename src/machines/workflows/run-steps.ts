@@ -167,6 +167,7 @@ function withEvent(before: RunStep, event: CallEvent): RunStep {
         }),
       };
     case "attempt":
+      if (event.isLast) return { ...step, state: "failed", attempts, errors, endedAtMs: atMs };
       // The history does not say when a push that waits for capacity is tried again.
       if (event.type === "task" && event.error.code === "QUEUEFULL")
         return { ...without(step, "queue"), state: "waiting", attempts, errors };

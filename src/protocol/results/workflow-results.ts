@@ -126,6 +126,18 @@ export type RetriedCall = {
   readonly map?: string;
 };
 
+/** The result of retrying the runs that have failed with EXHAUSTED. */
+export type RetriedRuns = {
+  /** The runs that continue. The children that have failed with them are not listed. */
+  readonly retried: readonly { readonly workflow: string; readonly id: string }[];
+  /** The runs that were left as they are, such as one that is past its `timeout`. */
+  readonly skipped: readonly {
+    readonly workflow: string;
+    readonly id: string;
+    readonly reason: string;
+  }[];
+};
+
 /** The settings of a workflow, as a node stores them. */
 export type WorkflowSettings = {
   /** The default version of new runs. */
@@ -167,7 +179,7 @@ export interface RunFields extends RunInfo {
    * Present if it lacks a worker that it needs, or the run that it replaced is not fully undone.
    */
   readonly warning?: string;
-  /** For a failed run: the calls to pass to `retry` as `only`. */
+  /** For a failed run: its failed calls. The code may have made up for some of them. */
   readonly failedCalls?: readonly string[];
   /** The calls whose undo can no longer run, because of a retry, or their map if it has many. */
   readonly lostUndos?: readonly string[];

@@ -340,13 +340,20 @@ export const workflowVerbs = defineVerbs(common, {
     since: "0.7.0",
     traits: { partition: "id", effect: "none", waits: false, traced: false, level: 4 },
     help: "List the calls that a retry with the same options would repeat or set aside, without changing anything.",
-    request: retryRequest,
+    request: {
+      ...retryRequest,
+      cancel: flag("list what a cancel would undo, instead of a retry").featureOption(
+        "cancelDryRun",
+        "CANCEL",
+      ),
+    },
     response: {
       calls: list(object(retriedCall), "the calls of the run, and then those of its children"),
       omitted: count(`number of calls beyond the first ${limits.dryRunCallsMaxCount}`),
       warning: text(
-        "present if the retry would cancel the run, which is past its timeout",
+        "present if the code has gone on after a failure that the retry repeats, or if the retry would cancel the run, which is past its timeout",
       ).optional(),
+      undos: list(object(awaitedCall), "with CANCEL: the calls whose undos would run").optional(),
     },
     errors: retryErrors,
   },

@@ -1,8 +1,8 @@
 /** Retries from the shell and the REPL, in scripts and on a terminal, against a bank's ledger. */
 import assert from "node:assert/strict";
-import { execFileSync } from "node:child_process";
 import { after, before, suite, test } from "node:test";
 import { connect } from "../../../src/embedded/connect.ts";
+import type { WorkflowContext } from "../../../src/index.ts";
 import { Gate, eventually } from "../../support/checks.ts";
 import { Bank, payAll, payroll } from "../../support/processes/payroll.ts";
 import { ServerProcess, notBuilt, run } from "../../support/processes/program.ts";
@@ -62,14 +62,22 @@ suite("retries in the shell and the REPL", { skip: notBuilt || noTerminal }, () 
     };
   }
 
-  test("the command in a refusal can be pasted, and repeats all failed calls", async () => {
+  test("a refusal shows what only, from and cancel would do, and prints no command", async () => {
     await using may = await failedPayroll("may 1");
-    const { code, stderr } = await truba("workflow", "retry", "payroll", "may 1");
+    const retry = ["workflow", "retry", "payroll", "may 1"];
+    const { code, stderr } = await truba(...retry);
     assert.equal(code, 1);
-    const script = `truba() { printf '%s\\n' "$@"; }; ${stderr.split("\n")[1]}`;
-    const words = execFileSync("sh", ["-c", script], { encoding: "utf8" }).trimEnd().split("\n");
+    assert.match(
+      stderr,
+      /\nA retry with only.*\n +WARNING: .* gone on with "alert"[^]*\nA retry with from "pay .*\n[^]*\nA cancel:\n +Will be undone \(1 call\):\n +step pay ann\n/,
+    );
+    assert.doesNotMatch(stderr, /--only|--from|truba workflow/);
+    const failed = /failed calls +(.*)/.exec(
+      (await truba("workflow", "get", "payroll", "may 1")).stdout,
+    );
+    const words = [...retry, "--only", failed?.[1] ?? "", "-a", node.address];
     const dry = await run([...words, "--dry-run"]);
-    assert.match(dry.stdout, /^Failed, and will run again, with the same .* \(9 calls\)/);
+    assert.match(dry.stdout, /^Failed, and will run again, with the same .* \(9 calls\)/m);
     assert.equal((await may.get()).state, "failed");
     assert.match((await run(words)).stdout, /^Retried run "may 1"/);
     assert.deepEqual(await may.paid(), people);
@@ -100,6 +108,40 @@ suite("retries in the shell and the REPL", { skip: notBuilt || noTerminal }, () 
     assert.match(stdout, /failed calls +\[.*"pay zoë"[^]*lost undos +\["pay ann"\]/);
   });
 
+  test("--exhausted retries the exhausted runs of one workflow or of all", async () => {
+    let isDown = true;
+    const [mails, bills] = ["mail", "bill"].map((name) =>
+      db.workflows(name, { onExhausted: "fail" }),
+    );
+    assert.ok(mails && bills);
+    const code = (ctx: WorkflowContext) =>
+      ctx.step("send", () => (isDown ? Promise.reject(new Error("503")) : "sent"), { attempts: 1 });
+    await using _mailer = mails.work({ onError() {} }, code);
+    await using _biller = bills.work({ onError() {} }, code);
+    for (const runs of [mails, bills]) {
+      await runs.start(null, { id: "7" });
+      await assert.rejects(runs.result("7"));
+    }
+    isDown = false;
+    const exhausted = (...words: string[]) => truba("workflow", "retry", "--exhausted", ...words);
+    assert.match(
+      (await exhausted("--dry-run")).stdout,
+      /^run "7" of workflow "mail": step "send" .*\n.*"bill"/,
+    );
+    assert.equal((await exhausted("mail")).stdout, "Retried 1 of 1 exhausted run.\n");
+    assert.deepEqual([await mails.result("7"), (await bills.get("7")).state], ["sent", "failed"]);
+    assert.deepEqual(JSON.parse((await exhausted("--json")).stdout), {
+      retried: [{ workflow: "bill", id: "7" }],
+      skipped: [],
+    });
+    assert.equal(await bills.result("7"), "sent");
+    assert.match(
+      (await exhausted("bill", "7")).stderr,
+      /--exhausted accepts a WORKFLOW, but no ID/,
+    );
+    assert.match((await truba("workflow", "retry")).stderr, /give WORKFLOW, or --exhausted/);
+  });
+
   test("get names the step that a cancel waits for, and --grace ends the wait", async () => {
     const runs = db.workflows("export");
     const stuck = new Gate();
@@ -116,18 +158,23 @@ suite("retries in the shell and the REPL", { skip: notBuilt || noTerminal }, () 
     await eventually(async () => (await runs.get("7")).state === "cancelled");
   });
 
-  test("the REPL advises a line, asks only if that is dangerous, and accepts DRYRUN", async () => {
+  test("the REPL shows the choices, asks before a dangerous one, and accepts DRYRUN", async () => {
     await using july = await failedPayroll("july");
     await using repl = atTerminal("repl");
     await repl.prompted();
-    const refusal = await repl.ask("workflow retry payroll july", /\n +workflow retry .* ONLY/);
-    const advised = refusal.split("\n").at(-1) ?? "";
-    await repl.ask(`${advised} DRYRUN`, /^Failed, and will run again/);
+    await repl.ask(
+      "workflow retry payroll july",
+      /A retry with only[^]*A cancel:[^]*step pay ann$/,
+    );
+    const only = `workflow retry payroll july ONLY ${JSON.stringify((await july.get()).failedCalls)}`;
+    await repl.ask(`${only} DRYRUN`, /^WARNING: after the failure[^]*\nFailed, and will run again/);
     repl.type('workflow retry payroll july only "pay ann" REQUEST r1\r');
     await asks(repl);
     await repl.ask("n", /not confirmed; nothing was changed$/);
     assert.equal((await july.get()).state, "failed");
-    await repl.ask(advised, /^Failed, and will run again[^]*running$/);
+    repl.type(`${only}\r`);
+    await asks(repl);
+    await repl.ask("y", /running$/);
     assert.deepEqual(await july.paid(), people);
     assert.equal((await july.get()).state, "done");
   });

@@ -1,7 +1,7 @@
 /** An operator repairs runs by following the console, and a bank's ledger shows the effects. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { FatalError } from "../../../src/index.ts";
+import { FatalError, type WorkflowContext } from "../../../src/index.ts";
 import { Gate, eventually } from "../../support/checks.ts";
 import { checkPage, noChromium } from "../../support/processes/chromium.ts";
 import { sharedConsole } from "../../support/processes/console.ts";
@@ -22,6 +22,20 @@ suite("retries and cancels in the console", { skip: notBuilt || noChromium }, ()
     await ui.reports(`Retrying the run ${id}.`);
   }
 
+  /** The payroll sends an alert after a failure, so the operator must choose. */
+  async function retryFailedCalls(id: string): Promise<void> {
+    const { ui } = shared;
+    await ui.button("Retry").click();
+    await ui.sees(
+      /Repeat only the calls that you tick[^]*Go back to pay[^]*Cancel the run[^]*Will be undone/,
+    );
+    assert.equal(await ui.page.getByRole("checkbox", { checked: true }).count(), 0);
+    await checkPage(ui.page, "run-choices");
+    await ui.submit("Tick all failed calls");
+    await ui.submit("Retry anyway");
+    await ui.reports(`Retrying the run ${id}.`);
+  }
+
   for (const style of ["all", "allSettled", "p-limit"] as const)
     test(`a payroll with ${style} pays everyone once, after declines and a lost answer`, async () => {
       const { db, ui } = shared;
@@ -36,7 +50,7 @@ suite("retries and cancels in the console", { skip: notBuilt || noChromium }, ()
       await ui.switchTo(`workflows/payroll/${style}`);
       await ui.sees(/calls failed: pay p03, pay p04.*press Retry/);
       assert.equal(await ui.button("Go back to step pay p03").count(), 0);
-      await retryAsOffered(style);
+      await retryFailedCalls(style);
       assert.deepEqual(await runs.result(style), people);
       assert.deepEqual(bank.paid, people);
     });
@@ -59,7 +73,7 @@ suite("retries and cancels in the console", { skip: notBuilt || noChromium }, ()
     const child = await link.innerText();
     await link.click();
     await ui.sees("1 call failed: pay p03");
-    await retryAsOffered(child);
+    await retryFailedCalls(child);
     await ui.page.getByText("Open it and retry it too").getByRole("link").click();
     await ui.sees("1 call failed: staff");
     await retryAsOffered("may");
@@ -77,6 +91,7 @@ suite("retries and cancels in the console", { skip: notBuilt || noChromium }, ()
     await assert.rejects(runs.result("ticked"));
     await ui.switchTo("workflows/payroll/ticked");
     await ui.button("Retry").click();
+    await ui.submit("Tick all failed calls");
     await ui.page.getByLabel("Filter by name").fill("P07");
     await ui.page.keyboard.press("Enter");
     await ui.page.getByRole("checkbox", { name: "pay p07" }).check();
@@ -140,6 +155,34 @@ suite("retries and cancels in the console", { skip: notBuilt || noChromium }, ()
     await ui.sees("The run has changed, so it was not retried.");
     await ui.page.getByRole("dialog").getByText("charge").waitFor();
     assert.equal((await runs.get("7")).steps?.[0]?.state, "done");
+  });
+
+  test("a plain retry comes first after a deploy, and leaves a handled failure alone", async () => {
+    const { db, ui } = shared;
+    const runs = db.workflows("checkout");
+    const paid: string[] = [];
+    let isBroken = true;
+    const code = async (ctx: WorkflowContext) => {
+      const card = () => (isBroken ? Promise.reject(new Error("503")) : paid.push("card"));
+      await ctx
+        .step("card", card, { attempts: 1 })
+        .catch(() => ctx.step("wallet", () => paid.push("wallet")));
+      if (isBroken) throw new TypeError("a bug");
+    };
+    const first = runs.work(quiet, code);
+    await runs.start(undefined, { id: "7" });
+    await assert.rejects(runs.result("7"));
+    await first.stop();
+    isBroken = false;
+    await using _worker = runs.work(quiet, code);
+    await eventually(() => runs.retry("7", { dryRun: true }).then(Boolean, () => false));
+    await ui.switchTo("workflows/checkout/7");
+    await ui.button("Retry").click();
+    await ui.sees("No recorded call will run again.");
+    await ui.submit("Retry");
+    await ui.reports("Retrying the run 7.");
+    await runs.result("7");
+    assert.deepEqual(paid, ["wallet"]);
   });
 
   test("a cancel names the step that it waits for, and a grace ends the wait", async () => {

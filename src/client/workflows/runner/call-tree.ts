@@ -5,7 +5,12 @@
  * event before it applies it, and the transitions for events accept every open call.
  */
 import { assert, must } from "../../../base/assert.ts";
-import { type CallEvent, type CallName, keyOfCall } from "../../../protocol/workflow-history.ts";
+import {
+  type CallEvent,
+  type CallName,
+  keyOfCall,
+  labelOfCall,
+} from "../../../protocol/workflow-history.ts";
 import type { Ask, ChildAsk, StopRules } from "./calls.ts";
 import { CallIndex } from "./call-index.ts";
 
@@ -485,6 +490,23 @@ export function stopperOf(call: Call): Scope | undefined {
 /** Whether the worker does the call itself, in attempts. A task is work until it is pushed. */
 export function isWork(call: Call): boolean {
   return "maxAttempts" in call && call.begun === undefined;
+}
+
+/**
+ * The signal of this wait that `name` stands for. Besides its plain names, a wait has those that
+ * `get` shows: with its item in front, as in `sign/bob/signed`, and with its number, as in `signed#2`.
+ */
+export function signalOf(call: Call, name: string): string | undefined {
+  if (call.type !== "waitFor") return undefined;
+  if (call.signals.includes(name)) return name;
+  const item = call.scope.item?.call;
+  return call.signals.find((signal) => {
+    const whole = item === undefined ? signal : `${item.name}/${signal}`;
+    return (
+      name === whole ||
+      name === labelOfCall({ type: call.type, name: whole, occurrence: call.occurrence })
+    );
+  });
 }
 
 export function hasUndo(call: Call): boolean {

@@ -2,6 +2,7 @@
 import { captureContext, type InContext } from "../../../base/async-context.ts";
 import { TrubaError } from "../../../base/errors.ts";
 import { limits } from "../../../base/limits.ts";
+import { present } from "../../../base/present.ts";
 import type { Random } from "../../../base/random.ts";
 import { isDate } from "../../../base/realm.ts";
 import { shown } from "../../../base/shown-value.ts";
@@ -25,11 +26,20 @@ import type {
   WaitOptions,
 } from "../context.ts";
 import { type WorkflowDefinition, workflowGiven } from "../definition.ts";
+import { type OnExhausted, onExhaustedGiven } from "../on-exhausted.ts";
 
 export interface Retries {
   readonly maxAttempts: number;
   readonly backoff: Backoff;
   readonly timeoutMs: number | undefined;
+  /** `onExhausted` is "fail". */
+  readonly failsRun: boolean;
+}
+
+/** What the retries of a call get from its workflow. */
+interface RetryDefaults {
+  readonly random: Random;
+  readonly definition: { readonly onExhausted: OnExhausted | undefined };
 }
 
 /** How steps are stopped. A scope passes these on to the steps and scopes in it. */
@@ -134,6 +144,7 @@ export type Ask = { readonly name: string } & (
 const stepNames: NamesOf<UnfinishedStepOptions<unknown>> = {
   attempts: true,
   backoff: true,
+  onExhausted: true,
   timeout: true,
   undo: true,
   grace: true,
@@ -144,12 +155,12 @@ export function stepAsk(
   name: string,
   work: StepAsk["work"],
   options: Partial<UnfinishedStepOptions<unknown>> | undefined,
-  { random, inherited }: { readonly random: Random; readonly inherited: StopRules },
+  { defaults, inherited }: { readonly defaults: RetryDefaults; readonly inherited: StopRules },
 ): Ask {
   const of = `step "${checkedName("a step", name)}"`;
   const given = optionsOf(options, stepNames, of);
   if (given.undoUnfinished === true) functionGiven(given.undo, `undo of ${of}`);
-  const retries = retriesOf(given, of, random);
+  const retries = retriesOf(given, of, defaults);
   const { graceMs, undoesUnfinished } = stopRulesOf(given, of, inherited);
   return {
     type: "step",
@@ -163,12 +174,12 @@ export function stepAsk(
   };
 }
 
-export function atomicAsk(name: string, record: AtomicAsk["record"], random: Random): Ask {
+export function atomicAsk(name: string, record: AtomicAsk["record"], defaults: RetryDefaults): Ask {
   const of = `atomic "${checkedName("an atomic group", name)}"`;
   functionGiven(record, `the callback of ${of}`);
   const inContext = captureContext();
   const bound = (group: Group): unknown => inContext(() => record(group));
-  return { type: "atomic", name, record: bound, ...retriesOf({}, of, random) };
+  return { type: "atomic", name, record: bound, ...retriesOf({}, of, defaults) };
 }
 
 const taskNames: NamesOf<UnfinishedTaskOptions<unknown>> = {
@@ -176,6 +187,7 @@ const taskNames: NamesOf<UnfinishedTaskOptions<unknown>> = {
   metadata: true,
   maxDeliveries: true,
   backoff: true,
+  onExhausted: true,
   priority: true,
   group: true,
   delay: true,
@@ -192,19 +204,19 @@ export function taskAsk(
   value: unknown,
   {
     options,
-    random,
+    defaults,
     inherited,
   }: {
     readonly options: Partial<UnfinishedTaskOptions<unknown>> | undefined;
     readonly inherited: StopRules;
-    readonly random: Random;
+    readonly defaults: RetryDefaults;
   },
 ): Ask {
   const of = `task "${checkedName("a task", name)}"`;
   const definition = definitionOf<TaskAsk["definition"]>(target, queue);
   const given = optionsOf(options, taskNames, of);
   if (given.undoUnfinished === true) functionGiven(given.undo, `undo of ${of}`);
-  const retries = retriesOf({}, of, random);
+  const retries = retriesOf(present({ onExhausted: given.onExhausted }), of, defaults);
   const push = pushFields({ queue: definition.name }, given);
   return {
     type: "task",
@@ -246,13 +258,17 @@ export function childAsk(
   input: unknown,
   {
     options,
-    random,
-  }: { readonly options: ChildOptions<unknown> | undefined; readonly random: Random },
+    defaults,
+  }: { readonly options: ChildOptions<unknown> | undefined; readonly defaults: RetryDefaults },
 ): Ask {
   const definition = workflowGiven(child);
   checkKindName("workflow", definition.name);
   const of = `child "${checkedName("a child", name)}"`;
-  const undo = undoAsk(optionsOf(options, { undo: true }, of).undo, of, retriesOf({}, of, random));
+  const undo = undoAsk(
+    optionsOf(options, { undo: true }, of).undo,
+    of,
+    retriesOf({}, of, defaults),
+  );
   return { type: "child", name, definition, input, undo };
 }
 
@@ -302,7 +318,11 @@ function stopRulesOf(options: ScopeOptions, of: string, inherited: StopRules): S
   return { graceMs, undoesUnfinished: undoUnfinished };
 }
 
-function retriesOf(options: StepOptions<unknown>, of: string, random: Random): Retries {
+function retriesOf(
+  options: StepOptions<unknown>,
+  of: string,
+  { random, definition }: RetryDefaults,
+): Retries {
   const { attempts = limits.stepAttemptsDefaultCount, backoff, timeout } = options;
   if (!Number.isInteger(attempts) || attempts < 1 || attempts > limits.stepAttemptsMaxCount) {
     const wanted = `a whole number from 1 to ${limits.stepAttemptsMaxCount}`;
@@ -312,7 +332,8 @@ function retriesOf(options: StepOptions<unknown>, of: string, random: Random): R
     );
   }
   const timeoutMs = optionalMs(timeout, `timeout of ${of}`);
-  return { maxAttempts: attempts, backoff: Backoff.of(random, backoff), timeoutMs };
+  const failsRun = (onExhaustedGiven(options.onExhausted, of) ?? definition.onExhausted) === "fail";
+  return { maxAttempts: attempts, backoff: Backoff.of(random, backoff), timeoutMs, failsRun };
 }
 
 export function deadlineOf(until: Duration | Date, name: string): WaitAsk["deadline"] {

@@ -4,11 +4,13 @@
  * the stopped run reaches any depth. The parent occupies no worker while it waits.
  */
 import { TrubaError } from "../../../base/errors.ts";
+import { isExhausted } from "../../../protocol/exhausted-runs.ts";
 import type { RecordedError } from "../../../protocol/workflow-history.ts";
 import { isOpenRun, type RunSignal } from "../../../protocol/verbs/workflow-fields.ts";
 import type { Caller } from "../../caller.ts";
 import type { Call } from "./call-tree.ts";
 import type { ChildUndoAsk } from "./calls.ts";
+import { lastAttempt } from "./exhaustion.ts";
 import type { HistoryWriter } from "./history-writer.ts";
 import type { Replay } from "./replay.ts";
 import type { RunKeys } from "./run-keys.ts";
@@ -38,9 +40,9 @@ export class ChildUndos {
 
   /** Returns whether anything has changed. */
   async advance(): Promise<boolean> {
-    const { calls, end } = this.#parts.replay;
+    const { calls, end, exhausted } = this.#parts.replay;
     for (const call of calls.index.undos.list()) {
-      if (!("child" in call)) continue;
+      if (!("child" in call) || exhausted.has(call)) continue;
       // A failed run undoes nothing, but a scope that has begun to stop completes that.
       if (end?.next === "failed" && !call.scope.path.some(({ isEnding }) => isEnding))
         this.#waiting.delete(call);
@@ -75,7 +77,9 @@ export class ChildUndos {
     if (shown === undefined) return void (await history.add(call, { event: "done" }));
     const end = turns.ends.get(id);
     const used = end?.type === "failed" ? end : undefined;
-    await history.add(call, { event: "error", error: used ? childError(used) : shown }, { used });
+    const failure = { event: "error", error: used ? childError(used) : shown } as const;
+    const times = { startedAtMs: call.begun?.atMs ?? turns.nowMs, atMs: turns.nowMs };
+    await history.add(call, isExhausted(shown) ? lastAttempt(failure, times) : failure, { used });
   }
 }
 

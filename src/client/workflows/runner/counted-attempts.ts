@@ -31,7 +31,7 @@ export function maybeCountAttempt(
   happened: CallOutcome,
 ): boolean {
   if (happened.event !== "attempt" || call.scope.item === undefined) return false;
-  if (call.attempts === 0 || stopperOf(call) !== undefined) return false;
+  if (call.attempts === 0 || happened.isLast || stopperOf(call) !== undefined) return false;
   const others = calls.index.work.list().filter((each) => each.omitted > 0 && each !== call);
   if (others.length >= limits.mapConcurrencyMax) return false;
   call.omitAttempts({ count: call.omitted + 1, untilMs: happened.untilMs });

@@ -179,13 +179,14 @@ export class DeliveryEnd {
     const skips = await replay.retrySkips(turns.records);
     // Any other error may come from the worker's surroundings, so it gets one retry.
     const isDeliberate = !isAbrupt && (replay.failures.hasAny || isOwnFatalError(error));
-    const isFutile = skips?.length === 0 && (isDeliberate || isFruitlessRetry);
+    const isFutile =
+      skips?.length === 0 && !replay.isExhausted && (isDeliberate || isFruitlessRetry);
     const needsNewCode = (isFutile && host.keeper.caller.supports("retryCheck")) || undefined;
     const origin = replay.failures.of(error)?.call;
     const child = origin?.begun?.child;
     const namesCall = replay.failures.hasSeveral() && host.keeper.caller.supports("exactRetry");
     const call = namesCall ? origin?.key : undefined;
-    const resumes = skips !== undefined && origin?.type === "undo";
+    const resumes = replay.isExhausted || (skips !== undefined && origin?.type === "undo");
     const request = resumes || replay.calls.root.isEnding ? "retry" : "cancel";
     const message = this.#withLeftovers(reasonOf(error), request);
     const skipped = replay.usage.maps ? skips?.map((at) => must(replay.order.events[at])) : [];
@@ -350,7 +351,10 @@ function lateFailure(host: DeliveryHost, session: string, replay: Replay): () =>
 }
 
 function isFailedWork(event: HistoryEvent): boolean {
-  return event.event === "error" && (event.type === "step" || event.type === "task");
+  return (
+    (event.event === "error" || "isLast" in event) &&
+    (event.type === "step" || event.type === "task")
+  );
 }
 
 /** Version 0.5.0 did not record whether a step has an undo. */

@@ -8,11 +8,13 @@
 import { assert, must } from "../../../base/assert.ts";
 import { TrubaError } from "../../../base/errors.ts";
 import { limits } from "../../../base/limits.ts";
+import { present } from "../../../base/present.ts";
 import { microtasksDone } from "../../../base/time/microtasks.ts";
 import type { DeliveredSession } from "../../../protocol/verbs/requests.ts";
 import type { CallName, Loss } from "../../../protocol/workflow-history.ts";
 import { runText } from "../../../protocol/workflow-names.ts";
 import type { DeliveredRun } from "../../../protocol/verbs/workflow-fields.ts";
+import { notSupported } from "../../older-server.ts";
 import type { HeldSession } from "../../sessions/held-session.ts";
 import { inStepSpan } from "../../traced-caller.ts";
 import { type AtomicCall, AtomicSteps, AtomicFailure, isAtomic } from "./atomic-step.ts";
@@ -20,8 +22,9 @@ import { type Call, stopperOf, type Scope } from "./call-tree.ts";
 import { callText } from "./calls.ts";
 import { DeliveryEnd, type DeliveryHost } from "./delivery-end.ts";
 import { type CallOutcome, HistoryWriter } from "./history-writer.ts";
-import { noteLoss } from "./leftovers.ts";
+import { noteLoss, passedOverError } from "./leftovers.ts";
 import { PushOrder, withoutLaterPushes } from "./push-order.ts";
+import { renamedFailure } from "./renamed-failures.ts";
 import { Repeats } from "./repeats.ts";
 import type { Replay } from "./replay.ts";
 import { RunKeys } from "./run-keys.ts";
@@ -200,6 +203,8 @@ export class RunDelivery {
       if (this.#replay.wasRetried && this.#turns.cancelRequest === undefined)
         await this.#replay.checkKeptNames();
     }
+    // The delivery that recorded a stop has reported these.
+    this.#replay.undos.doubtful.takePassed();
     restoreAttemptCounts(this.#replay, this.#run.attempts);
     const { order, deliveredCount, wasRetried } = this.#replay;
     // An earlier delivery has dealt with the last event, if this worker has kept the run since.
@@ -207,6 +212,10 @@ export class RunDelivery {
     if (last !== undefined && "slot" in last) await this.#atomics.expireLastReceipt(last);
     this.#followsFailure = order.events.at(-1)?.event === "failed";
     if (wasRetried) this.#followRetry();
+    if (last?.event === "failed" && this.#turns.cancelRequest === undefined) {
+      const text = renamedFailure(this.#replay);
+      if (text !== undefined) this.#host.report(new Error(text), this.#run.id);
+    }
     for (const call of this.#inDoubt()) {
       if ((this.#turns.cancelRequest ?? stopperOf(call)) !== undefined) {
         if (this.#memory.fenced.has(call)) continue;
@@ -269,6 +278,8 @@ export class RunDelivery {
   /** Passes the next outcome to the code, if there is one. */
   async #advance(): Promise<boolean> {
     if (this.#replay.values.unrecorded !== undefined) await this.#history.addValues();
+    this.#maybeFailExhausted();
+    this.#reportPassedOver();
     if (this.#repeats !== undefined && (await this.#repeats.advance())) return true;
     const { replies } = this.#waits;
     if (replies !== undefined && (await replies.advance())) return true;
@@ -280,6 +291,21 @@ export class RunDelivery {
     const cancel = this.#turns.cancelRequest;
     if (cancel !== undefined) return this.#stops.cancel(cancel);
     return (await this.#waits.advance()) || (this.#replay.scopes.isUsed && this.#stops.advance());
+  }
+
+  /** Code that has returned still counts on the calls that it has not awaited. */
+  #maybeFailExhausted(): void {
+    const { exhausted, end } = this.#replay;
+    const { error } = exhausted;
+    if (error !== undefined && end?.next !== "failed" && this.#turns.cancelRequest === undefined)
+      this.#replay.overrule(error);
+  }
+
+  #reportPassedOver(): void {
+    const { doubtful } = this.#replay.undos;
+    if (!doubtful.hasPassed) return;
+    const calls = doubtful.takePassed();
+    this.#host.report(passedOverError(calls), this.#run.id, calls[0]);
   }
 
   async #record(ended: EndedAttempt): Promise<void> {
@@ -318,22 +344,32 @@ export class RunDelivery {
     if (this.#host.isClosed() || isCancelled) return undefined;
     if (stopperOf(call) !== undefined) {
       const times = { startedAtMs: must(happened.startedAtMs), untilMs: this.#turns.nowMs };
-      return { ...happened, event: "attempt", ...times, ...(wasAborted && { isUnfinished: true }) };
+      const isUnfinished = wasAborted === true || happened.isUnfinished === true;
+      const { atMs, error: recorded } = happened;
+      return {
+        event: "attempt",
+        ...times,
+        ...present({ atMs }),
+        error: recorded,
+        ...(isUnfinished && { isUnfinished }),
+      };
     }
     if (wasAborted) return undefined;
     const { end } = this.#replay;
     const isUnheard = end !== undefined && end.next !== "failed";
-    if (happened.event === "attempt" || isUnheard) this.#host.report(error, this.#run.id, call);
+    if (isRetried(happened) || (isUnheard && happened.event === "error"))
+      this.#host.report(error, this.#run.id, call);
     return happened;
   }
 
   /** The work that has yet to start, now or after a back-off. */
   #pending(): Call[] {
-    const { calls, end } = this.#replay;
+    const { calls, end, exhausted } = this.#replay;
     if (end?.isAbrupt) return [];
     const isCancelling = this.#turns.cancelRequest !== undefined;
     return calls.index.work.list().filter((call) => {
-      if (call.state !== "active" || this.#steps.running.has(call)) return false;
+      if (call.state !== "active" || this.#steps.running.has(call) || exhausted.has(call))
+        return false;
       const hasFailed = end?.next === "failed";
       // A failed run undoes nothing, but a scope that has begun to stop completes that.
       if (call.type === "undo")
@@ -380,6 +416,14 @@ export class RunDelivery {
   async #startWork(): Promise<boolean> {
     const turns = this.#turns;
     const due = this.#mayStart ? this.#due() : [];
+    const { caller } = this.#host.keeper;
+    if (
+      !caller.supports("onExhausted") &&
+      due.some((call) => "failsRun" in call && call.failsRun)
+    ) {
+      this.#replay.overrule(notSupported("onExhausted", 'onExhausted "fail"'));
+      return true;
+    }
     for (const call of due) if (this.#mustAnnounce(call)) await this.#announce(call);
     const isBusy = due.length > 0 || this.#steps.running.size > 0;
     // Further signals must not keep a run from leaving. The node refuses an end that misses a
@@ -393,7 +437,7 @@ export class RunDelivery {
       this.#held.mustBeHeld();
     }
     if (writes || due.length > 0)
-      this.#hasUnnamedSteps = !writes && this.#host.keeper.caller.supports("runningSteps");
+      this.#hasUnnamedSteps = !writes && caller.supports("runningSteps");
     // After a stall, another worker may own the run and may have recorded these steps.
     if (due.length > 0 && turns.nowMs - turns.heldAtMs >= this.#host.settings.silenceMs) {
       turns.isStale = true;
@@ -447,7 +491,7 @@ export class RunDelivery {
       return this.#pushes.postpone(call, cause);
     const times = { startedAtMs, atMs: this.#turns.nowMs };
     const happened = failedAttempt(call, cause, times, !isRetryable);
-    if (happened.event === "attempt") this.#host.report(cause, this.#run.id, call);
+    if (isRetried(happened)) this.#host.report(cause, this.#run.id, call);
     return this.#history.add(call, happened);
   }
 
@@ -515,4 +559,9 @@ export class RunDelivery {
     this.#turns.isStale = true;
     this.#notify();
   };
+}
+
+/** The error of a last attempt reaches the code, or is reported as that of the run. */
+function isRetried(happened: CallOutcome): boolean {
+  return happened.event === "attempt" && happened.isLast !== true;
 }

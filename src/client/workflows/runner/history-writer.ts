@@ -115,7 +115,7 @@ export class HistoryWriter {
     const fitting = this.#withFittingStack(this.#withUsefulTraits(event));
     const entry = this.#encodedInMap(call, fitting, value) ?? this.#encoded(fitting, value);
     const { length } = entry.record;
-    if ("error" in fitting && !this.space.holdsError(call, fitting.event === "error", length)) {
+    if ("error" in fitting && !this.space.holdsError(call, isLastFailure(fitting), length)) {
       const short = { ...fitting, error: shortError(fitting.error) };
       return this.#encodedInMap(call, short, value) ?? this.#encoded(short);
     }
@@ -194,7 +194,7 @@ export class HistoryWriter {
   #withFittingStack(event: CallEvent): CallEvent {
     if (!("error" in event) || event.error.stack === undefined) return event;
     const { replay, maxBytes } = this.#parts;
-    const share = (maxBytes * limits.historyStacksRatio) / (event.event === "error" ? 1 : 2);
+    const share = (maxBytes * limits.historyStacksRatio) / (isLastFailure(event) ? 1 : 2);
     if (replay.stacksLength + event.error.stack.length <= share) return event;
     return { ...event, error: without(event.error, "stack") };
   }
@@ -207,6 +207,10 @@ function baseOf({ type, scope, inner = scope, places }: Call): number | undefine
   return start === undefined || (inner.item === inner && type === "scope")
     ? start
     : (places.at(-1) ?? start);
+}
+
+function isLastFailure(event: CallEvent): boolean {
+  return event.event === "error" || "isLast" in event;
 }
 
 function entryOf(event: HistoryEvent, value?: string): Entry {

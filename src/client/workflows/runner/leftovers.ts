@@ -64,6 +64,13 @@ export function withLeftovers(
   return `${withoutRemedy(message)}${notUndoneHeading}${listText(items)}${remedy}`;
 }
 
+/** The report of a stop that has passed over these calls (`doubtful-calls.ts`). */
+export function passedOverError(calls: readonly Call[]): Error {
+  return new Error(
+    `a stop has not undone ${listText(calls.map(callText))}, which may have acted without returning a result${remedies.manual}, and give such calls undoUnfinished`,
+  );
+}
+
 /** A stop does not consume the ends of the children that it cancels. */
 function leftByChild({ type, name, data }: RunSignal): string[] {
   if (type !== "cancelled" || data === undefined || data === replacedChild) return [];

@@ -228,7 +228,7 @@ export class Repeats {
     const mayBeAnother =
       this.#past.isOnly && this.#past.sharesName(call.key) && this.#isDisplaced(call);
     if (isSecond || mayBeAnother)
-      return `a retry has matched ${call.type} "${call.name}" by its name, but the code now makes a second call of that name, so one may have got the other's outcome or key; cancel the run, and name such calls by their items`;
+      return `a retry has matched ${call.type} "${call.name}" by its name, but the code now makes a second call of that name, so one may have got the other's outcome or key; go back with from after a dry run, or cancel the run, which undoes its finished steps; name such calls by their items`;
     if (!this.#past.isOnly || call.type === "item" || !values.hasUuidsAfter(call.cause))
       return undefined;
     const past = this.#past.byKey.get(call.key);

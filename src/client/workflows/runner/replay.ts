@@ -13,6 +13,7 @@ import { assert, must } from "../../../base/assert.ts";
 import { TrubaError } from "../../../base/errors.ts";
 import { microtasksDone } from "../../../base/time/microtasks.ts";
 import type { Random } from "../../../base/random.ts";
+import { isExhausted } from "../../../protocol/exhausted-runs.ts";
 import { HistoryOrder } from "../../../protocol/history-order.ts";
 import { reasonOf } from "../../../protocol/reason.ts";
 import {
@@ -25,11 +26,12 @@ import {
 } from "../../../protocol/workflow-history.ts";
 import { Answers, type TakenQuestion } from "./answers.ts";
 import { callsWithSentInput, hasInput, type InputAsk } from "./call-inputs.ts";
-import { type Call, CallTree, type Scope, stopperOf } from "./call-tree.ts";
+import { type Call, CallTree, type Scope, signalOf, stopperOf } from "./call-tree.ts";
 import { type Ask, callText } from "./calls.ts";
 import type { WorkflowFunction } from "../context.ts";
 import type { WorkflowDefinition } from "../definition.ts";
 import { Cancelled, TimeoutError } from "../errors.ts";
+import { ExhaustedCalls } from "./exhaustion.ts";
 import { Failures } from "./failures.ts";
 import { HistoryUsage } from "./history-usage.ts";
 import { thrownError } from "./recorded-error.ts";
@@ -79,6 +81,7 @@ export class Replay implements ContextHost {
   readonly calls = new CallTree();
   readonly undos = new Undos(this.calls);
   readonly failures = new Failures(this.calls);
+  readonly exhausted = new ExhaustedCalls(this.calls);
   readonly scopes = new Scopes(this.calls, this.undos, this.failures);
   readonly values: RunValues;
   readonly usage = new HistoryUsage();
@@ -122,6 +125,11 @@ export class Replay implements ContextHost {
 
   get wasRetried(): boolean {
     return this.#wasRetried;
+  }
+
+  /** Whether `onExhausted: "fail"` has ended the run, here or in a child. */
+  get isExhausted(): boolean {
+    return this.end?.isAbrupt === true && isExhausted(this.end.value);
   }
 
   /** Runs the code, feeds it the history and returns the events. Rejects with {@link Blocked}. */
@@ -269,6 +277,10 @@ export class Replay implements ContextHost {
     if (call.type !== "undo") this.calls.currentItem = call.scope.item;
     this.#causes[place] = call.cause;
     if ("error" in event) this.stacksLength += event.error.stack?.length ?? 0;
+    if (event.event === "attempt" && event.isLast) {
+      this.exhausted.add(call, event);
+      if (call.type === "undo") this.undos.noteOwed(call, event.error.message);
+    }
     if (event.event === "begun") this.#begin(call, event);
     else if (event.event === "attempt" && call.begun !== undefined)
       this.calls.change(call, () => call.withdraw());
@@ -289,6 +301,12 @@ export class Replay implements ContextHost {
    * depend on the failure, which a replay without those events shows.
    */
   async retrySkips(records: readonly Uint8Array[]): Promise<readonly number[] | undefined> {
+    if (this.isExhausted) return this.exhausted.skips;
+    const skips = await this.#skipsOfFailures(records);
+    return skips && [...skips, ...this.exhausted.places];
+  }
+
+  async #skipsOfFailures(records: readonly Uint8Array[]): Promise<readonly number[] | undefined> {
     const plan = this.failures.planRetry(this.end?.value);
     if (plan === undefined || plan.skips.length === 0 || !(plan.isDoubtful || this.scopes.isUsed))
       return plan?.skips;
@@ -380,6 +398,7 @@ export class Replay implements ContextHost {
     this.calls.place = this.order.events.length;
     this.order.add(event);
     this.#wasRetried ||= isRetry(event);
+    if (isRetry(event)) this.exhausted.clear();
     if (event.rules === 3) this.rules = 3;
     if (event.event === "rewind") this.scopes.undone.clear();
     if (event.settlesLosers) this.scopes.losers.enable();
@@ -495,7 +514,8 @@ export class Replay implements ContextHost {
       call.type !== "task"
     )
       return event.value;
-    const { signal: name = "", change = event.rules ? undefined : { computed: true } } = event;
+    const { signal = "", change = event.rules ? undefined : { computed: true } } = event;
+    const name = signalOf(call, signal) ?? signal;
     try {
       if (call.type === "task") return await taskResultOf(call, event, this.parts.checksSchemas);
       const schema =

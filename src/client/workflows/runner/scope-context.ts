@@ -53,7 +53,8 @@ type ScopeWork = (ctx: WorkflowContext) => unknown;
 
 /** Its methods are bound, so the code may destructure them. */
 export function contextOf(host: ContextHost, scope: Scope): WorkflowContext {
-  const { id, version, definition, random } = host.parts;
+  const { parts: defaults } = host;
+  const { id, version, definition } = defaults;
   const { calls, scopes, values } = host;
   const call = (method: string, surplus: unknown[], ask: () => Ask): Promise<never> =>
     guarded(host, scope, () => {
@@ -78,7 +79,7 @@ export function contextOf(host: ContextHost, scope: Scope): WorkflowContext {
     },
     step: (name: string, work: StepAsk["work"], options?: object, ...surplus: unknown[]) =>
       call("ctx.step", surplus, () =>
-        stepAsk(name, work, options, { random, inherited: scope.rules }),
+        stepAsk(name, work, options, { defaults, inherited: scope.rules }),
       ),
     sleep: (until, ...surplus: unknown[]) => call("ctx.sleep", surplus, () => sleepAsk(until)),
     waitFor: (names: string | readonly string[], options?: WaitOptions, ...surplus: unknown[]) =>
@@ -91,7 +92,7 @@ export function contextOf(host: ContextHost, scope: Scope): WorkflowContext {
         ),
       ),
     child: (name, child, ...[input, options, ...surplus]) =>
-      call("ctx.child", surplus, () => childAsk(name, child, input, { options, random })),
+      call("ctx.child", surplus, () => childAsk(name, child, input, { options, defaults })),
     task: (
       name: string,
       queue: TaskAsk["definition"] | string,
@@ -100,10 +101,10 @@ export function contextOf(host: ContextHost, scope: Scope): WorkflowContext {
       ...surplus: unknown[]
     ) =>
       call("ctx.task", surplus, () =>
-        taskAsk(name, queue, value, { options, random, inherited: scope.rules }),
+        taskAsk(name, queue, value, { options, defaults, inherited: scope.rules }),
       ),
     atomic: (name, record, ...surplus: unknown[]) =>
-      call("ctx.atomic", surplus, () => atomicAsk(name, record, random)),
+      call("ctx.atomic", surplus, () => atomicAsk(name, record, defaults)),
     scope: (
       name: string,
       first: ScopeOptions | ScopeWork,

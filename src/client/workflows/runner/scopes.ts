@@ -124,6 +124,7 @@ export class Scopes {
     const { hasUndoFailed } = scope;
     const call = must(scope.call);
     const outcome = must(scope.outcome);
+    if ("error" in outcome && !scope.isAbandoned) this.#undos.doubtful.pass(scope);
     this.#closeCall(call);
     const give = (): void => this.#giveOutcome(scope, outcome, hasUndoFailed);
     assert(this.#afterLosers === undefined, "two outcomes reach the code together");
@@ -169,6 +170,7 @@ export class Scopes {
         const childError = this.#rollbackMustWait(scope)
           ? await scope.beginStop().ended
           : undefined;
+        this.#undos.doubtful.pass(scope);
         for (let undo; (undo = this.#nextUndo(scope));) {
           if (scope.state === "open") this.#failures.noteRollback(scope);
           await undo.promise;
@@ -282,7 +284,8 @@ export class Scopes {
 
   #drop(call: Call, by: Scope, throws: boolean): void {
     if (this.#calls.failedChildren.delete(call as Call<ChildAsk>)) return;
-    if (call.state !== "finished") this.#undos.abandoned(call);
+    if (call.state !== "finished") this.#undos.abandoned(call, true);
+    if (call.inner !== undefined) this.#undos.doubtful.pass(call.inner);
     this.#closeCall(call);
     if (this.isCodeOver) return;
     if (!throws) return this.losers.add(call, () => cancellationBy(by));

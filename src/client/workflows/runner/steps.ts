@@ -13,6 +13,7 @@ import { jsonText } from "../../json-value.ts";
 import { inCallContext, inStepSpan } from "../../traced-caller.ts";
 import { type Call, stopperOf } from "./call-tree.ts";
 import { callText, type Retries, type StepAsk } from "./calls.ts";
+import { lastAttempt } from "./exhaustion.ts";
 import type { CallOutcome } from "./history-writer.ts";
 import { recordedError } from "./recorded-error.ts";
 import { withGetter } from "./shared-getter.ts";
@@ -240,8 +241,10 @@ export function failedAttempt(
     call.undoesUnfinished &&
     !wasDeclined &&
     ({ isUnfinished: true } as const);
-  if (isFatal || wasDeclined || attempts >= call.maxAttempts)
+  const isLast = attempts >= call.maxAttempts;
+  if (isFatal || wasDeclined || (isLast && !call.failsRun))
     return { event: "error", ...times, error, ...doubt };
+  if (isLast) return lastAttempt({ error, ...doubt }, times);
   const untilMs = times.atMs + call.backoff.delayMs(attempts, thrown);
   return { event: "attempt", ...times, error, untilMs, ...doubt };
 }

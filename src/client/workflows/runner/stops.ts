@@ -91,10 +91,14 @@ export class Stops {
     const { end, calls, scopes } = replay;
     this.untilMs = Infinity;
     if (end?.isAbrupt) {
-      // No deadline can be recorded any more, so the steps of scopes end now.
+      // No deadline can be recorded any more, so the steps of scopes end now. An outage of one
+      // service must not abort the requests to others, unless they do have a deadline.
+      const mustEnd = ({ scope }: Call): boolean =>
+        replay.isExhausted
+          ? scope.path.some(({ call }) => call?.begun?.untilMs !== undefined)
+          : scope !== calls.root;
       for (const call of steps.running.keys())
-        if (call.type === "step" && call.scope !== calls.root)
-          steps.abort(call, () => end.value, call.graceMs);
+        if (call.type === "step" && mustEnd(call)) steps.abort(call, () => end.value, call.graceMs);
       return false;
     }
     for (const scope of scopes.ending) {

@@ -14,6 +14,7 @@ import type {
 } from "../../../protocol/workflow-history.ts";
 import type { RunSignal } from "../../../protocol/verbs/workflow-fields.ts";
 import type { Caller } from "../../caller.ts";
+import { isOfFatalError } from "../../error-traits.ts";
 import { notSupported } from "../../older-server.ts";
 import { jsonOf } from "../../values.ts";
 import { payloadOfTask } from "./call-inputs.ts";
@@ -97,6 +98,12 @@ export function hasHandlerFinished({ state, reason = "" }: TaskReply): boolean {
   return state === "done" || reason.startsWith(unstoredResult);
 }
 
+/** Whether the task has died of its failures or losses, and not because its handler declined it. */
+export function hasUsedUpDeliveries(reply: TaskReply): boolean {
+  const wasDeclined = reply.hadNoEffect === true || isOfFatalError(reply.traitsJson);
+  return reply.state === "dead" && !wasDeclined && !hasHandlerFinished(reply);
+}
+
 /** An unusable result is the task's error: its handler is at fault, and a retry pushes it again. */
 export async function outcomeOfReply(call: Call<TaskAsk>, reply: TaskReply): Promise<TaskOutcome> {
   const { state, result, encoding = "utf8", stack, traitsJson, hadNoEffect } = reply;
@@ -121,7 +128,7 @@ export async function outcomeOfReply(call: Call<TaskAsk>, reply: TaskReply): Pro
     return {
       event: "error",
       error: { ...without(recordedError(error), "stack"), ...present({ stack, traitsJson }) },
-      ...(call.undoesUnfinished && !hadNoEffect && { isUnfinished: true }),
+      ...(call.undo !== undefined && !hadNoEffect && { isUnfinished: true }),
     };
   }
 }

@@ -10,6 +10,7 @@ import {
 import type { Call, CallTree, Scope } from "./call-tree.ts";
 import type { Ask, ChildAsk } from "./calls.ts";
 import type { StepContext } from "../context.ts";
+import { DoubtfulCalls } from "./doubtful-calls.ts";
 import { TaskPushes } from "./task-pushes.ts";
 
 export interface Undo {
@@ -29,6 +30,7 @@ export class Undos {
   /** In the order in which their calls ended. An undo stays here until it is done. */
   readonly stack: Undo[] = [];
   readonly pushes = new TaskPushes();
+  readonly doubtful = new DoubtfulCalls();
   readonly #calls: CallTree;
   /** The keys of steps whose last attempt has started and has no outcome. */
   readonly #started = new Set<string>();
@@ -67,11 +69,12 @@ export class Undos {
   /** Also gets the events that a retry skips, since their attempts did happen. */
   observe(event: HistoryEvent): void {
     this.pushes.observe(event);
+    this.doubtful.observe(event);
     this.#hasRules3 ||= event.rules === 3;
     if (event.event === "cancel" && this.#hasRules3)
       for (const call of this.#overlooked.splice(0)) this.#push(call, undefined, call);
-    if (event.event === "cancel" || (event.event === "error" && event.type === "undo"))
-      this.#round++;
+    const hasUndoFailed = (event.event === "error" || "isLast" in event) && event.type === "undo";
+    if (event.event === "cancel" || hasUndoFailed) this.#round++;
     if (event.event === "started" && event.lost !== undefined)
       this.#losses.set(event.call, event.lost);
     else if (event.event === "started")
@@ -106,9 +109,14 @@ export class Undos {
   }
 
   failed(call: Call, { message }: Error): void {
-    if (call.type !== "undo") return this.abandoned(call);
+    if (call.type !== "undo") return this.abandoned(call, false);
+    this.noteOwed(call, message);
+    this.#undoOf(call).call = undefined;
+  }
+
+  /** An undo has used up its attempts, which also holds back those after it. */
+  noteOwed(call: Call, message: string): void {
     const undo = this.#undoOf(call);
-    undo.call = undefined;
     undo.failure = message;
     for (const each of this.stack.filter(must(undo.isDue))) this.#owed.add(each);
   }
@@ -131,15 +139,16 @@ export class Undos {
   }
 
   /** The call has failed, or was dropped. */
-  abandoned(call: Call): void {
+  abandoned(call: Call, isDropped: boolean): void {
     assert(call.type !== "undo", "a stop drops an undo");
-    const mayHaveActed =
-      this.#started.has(call.key) ||
-      this.#unfinished.has(call.key) ||
-      this.pushes.of(call.key).length > 0;
-    if ((call.type === "step" || call.type === "task") && call.undoesUnfinished && mayHaveActed)
+    if ((call.type !== "step" && call.type !== "task") || call.undo === undefined) return;
+    const wasPushed = this.pushes.of(call.key).length > 0;
+    if (!call.undoesUnfinished) {
+      // The run's error names a loss.
+      if (!this.#losses.has(call.key)) this.doubtful.add(call, { wasPushed, isDropped });
+    } else if (this.#started.has(call.key) || this.#unfinished.has(call.key) || wasPushed)
       this.#push(call, undefined, this.pushes.idempotencyKeyOf(call.key) ?? call);
-    else if (call.type === "step" && call.undoesUnfinished && this.#thrown.has(call.key)) {
+    else if (call.type === "step" && this.#thrown.has(call.key)) {
       if (this.#hasRules3) this.#push(call, undefined, call);
       else this.#overlooked.push(call);
     }

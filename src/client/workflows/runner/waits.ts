@@ -5,6 +5,7 @@
 import { must } from "../../../base/assert.ts";
 import { TrubaError } from "../../../base/errors.ts";
 import { present, without } from "../../../base/present.ts";
+import { isExhausted } from "../../../protocol/exhausted-runs.ts";
 import type {
   CallName,
   RecordedError,
@@ -19,9 +20,10 @@ import {
 import type { Caller } from "../../caller.ts";
 import { notSupported } from "../../older-server.ts";
 import { startOfChild } from "./call-inputs.ts";
-import { type Call, stopperOf } from "./call-tree.ts";
+import { type Call, signalOf, stopperOf } from "./call-tree.ts";
 import { callText, type ChildAsk, type TaskAsk } from "./calls.ts";
 import { parsed, type WorkflowDefinition, type WorkflowValue } from "../definition.ts";
+import { exhaustedError, lastAttempt } from "./exhaustion.ts";
 import type { CallOutcome, HistoryWriter } from "./history-writer.ts";
 import { noteLoss } from "./leftovers.ts";
 import { recordedError } from "./recorded-error.ts";
@@ -29,7 +31,7 @@ import type { Replay } from "./replay.ts";
 import { Replies } from "./replies.ts";
 import type { RunKeys } from "./run-keys.ts";
 import { changeBySchema } from "./schema-change.ts";
-import { hasHandlerFinished, outcomeOfReply, replyIn } from "./tasks.ts";
+import { hasHandlerFinished, hasUsedUpDeliveries, outcomeOfReply, replyIn } from "./tasks.ts";
 import type { Turns } from "./turns.ts";
 import { checkValueSize, spaceBeside } from "../value-size.ts";
 
@@ -135,6 +137,11 @@ export class Waits {
       replay.fail(history.space.resultRefusal(call));
       return false;
     }
+    // The end stays pending, so the retry of this run resumes the child.
+    if (signal?.type === "failed" && isExhausted(childError(signal))) {
+      replay.overrule(exhaustedError(call, childError(signal)));
+      return false;
+    }
     const happened: CallOutcome | undefined =
       signal === undefined
         ? { event: call.type === "sleep" ? "done" : "timeout" }
@@ -211,7 +218,7 @@ export class Waits {
     }
     if (type !== "signal") return { event: "error", error: childError(signal) };
     try {
-      const change = await changeBy(this.#parts.definition.signal(name));
+      const change = await changeBy(this.#parts.definition.signal(signalOf(call, name) ?? name));
       return { event: "done", signal: name, value, ...present({ change }) };
     } catch (error) {
       // A client without the schema can send an invalid signal, which must not fail the run.
@@ -229,14 +236,19 @@ export class Waits {
       await noteLoss(this.#parts, call, "result");
     // Going back may have taken back the stop. The task is then pushed again.
     const isStopping = (cancelRequest ?? stopperOf(call)) !== undefined;
-    if (outcome.event === "done" || !(isStopping || reply.wasStopped)) return outcome;
+    const startedAtMs = call.begun?.atMs ?? nowMs;
+    if (outcome.event === "done") return outcome;
+    if (!(isStopping || reply.wasStopped))
+      return call.failsRun && hasUsedUpDeliveries(reply)
+        ? lastAttempt(outcome, { startedAtMs, atMs: nowMs })
+        : outcome;
     if (isStopping && hasHandlerFinished(reply)) {
       call.loseResult();
       this.#parts.replay.diverge();
     }
     if (reply.givenUpAfterMs !== undefined)
       this.#parts.report(new Error(outcome.error.message), call);
-    return { ...outcome, event: "attempt", startedAtMs: call.begun?.atMs ?? nowMs, untilMs: nowMs };
+    return { ...outcome, event: "attempt", startedAtMs, untilMs: nowMs };
   }
 }
 
@@ -274,7 +286,9 @@ export function childError({ type, name, data }: RunSignal): RecordedError {
 function receiverOf(waits: readonly Call[], { type, name }: RunSignal): Call | undefined {
   const wanted = type === "signal" ? "waitFor" : "question";
   const first = waits.find((call) => call.type === wanted && call.signals.includes(name));
-  if (first?.type !== "question") return first;
+  if (type === "signal")
+    return first ?? (/[/#]/.test(name) ? waits.find((call) => signalOf(call, name)) : undefined);
+  if (first === undefined) return undefined;
   // An earlier call of the same name may have lost a race, so that no code awaits it any more.
   return waits.findLast((call) => call.type === wanted && call.name === first.name);
 }

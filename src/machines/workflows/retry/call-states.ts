@@ -110,17 +110,21 @@ export class RunCallStates {
 
 /** Whether a cancel of this unfinished run would undo something, in it or in its descendants. */
 export function hasWorkToUndo(tables: RunTables, run: RunRow): boolean {
+  return callsToUndo(tables, run).next().done !== true;
+}
+
+/** The calls of this unfinished run and of its descendants whose undos a cancel would run. */
+export function* callsToUndo(tables: RunTables, run: RunRow): Generator<[RunRow, GraphCall]> {
   const runs = new Map([[run.number, run]]);
   for (const each of runs.values()) {
     const states = RunCallStates.of(tables, each);
     if (states === undefined) continue;
     for (const call of [...states.graph.calls, ...states.graph.unreached.values()]) {
-      if (states.owesUndo(call)) return true;
+      if (states.owesUndo(call)) yield [each, call];
       const child = states.childOf(call);
       if (child !== undefined && !isFinished(child)) runs.set(child.number, child);
     }
   }
-  return false;
 }
 
 /** Whether a run that still has its session may have had an effect that is not undone. */

@@ -1,13 +1,16 @@
 /** Lists what a retry would do to the calls of a run and of its children. */
+import { TrubaError } from "../../../base/errors.ts";
 import { limits } from "../../../base/limits.ts";
 import { present } from "../../../base/present.ts";
 import type { RequestOf, ResponseOf } from "../../../protocol/verbs/requests.ts";
+import { isFinished } from "../../../protocol/verbs/workflow-fields.ts";
 import { labelOfCall } from "../../../protocol/workflow-history.ts";
 import type { RetriedCall } from "../../../protocol/results/workflow-results.ts";
 import { reworded } from "../../error-wording.ts";
 import { errorOf } from "../../outcome.ts";
 import { type GraphCall, lowest } from "./call-graph.ts";
-import { RunCallStates } from "./call-states.ts";
+import { RunCallStates, callsToUndo } from "./call-states.ts";
+import { parentWarning, reactionWarning } from "./reaction-warning.ts";
 import { refusalOfPlainRetry } from "./retry-check.ts";
 import { namingRetryOf } from "./retry-operation.ts";
 import { type RetryPlan, hasEffect, isUnreceivedFailure, planPlain } from "./retry-plan.ts";
@@ -33,6 +36,7 @@ export function dryRun(
   request: RequestOf<"workflow.dryrun">,
   nowMs: number,
 ): ResponseOf<"workflow.dryrun"> {
+  if (request.cancel === true) return dryRunOfCancel(tables, run, request);
   const retry = namingRetryOf(request);
   const checked = retry
     ? checkedRewind(tables, run, retry, nowMs)
@@ -66,8 +70,27 @@ export function dryRun(
     }
   }
   const isLate = run.deadlineAtMs !== 0 && run.deadlineAtMs <= nowMs && !run.cancelRequested;
-  const warning = "the run is past its timeout, so a retry cancels it and undoes its steps";
-  return { calls, omitted, ...(isLate && { warning }) };
+  const warning = isLate
+    ? "the run is past its timeout, so a retry cancels it and undoes its steps"
+    : ((states && checked?.plan && reactionWarning(states, checked.plan)) ??
+      (run.cancelRequested ? undefined : parentWarning(tables, run)));
+  return { calls, omitted, ...present({ warning }) };
+}
+
+function dryRunOfCancel(
+  tables: RunTables,
+  run: RunRow,
+  { only, from, force }: RequestOf<"workflow.dryrun">,
+): ResponseOf<"workflow.dryrun"> {
+  if ((only ?? from ?? force) !== undefined)
+    throw new TrubaError("BADVALUE", "the dry run of a cancel accepts no only, from or force");
+  const all = isFinished(run) ? [] : [...callsToUndo(tables, run)];
+  const undos = all.slice(0, limits.dryRunCallsMaxCount).map(([of, call]) => ({
+    ...nameOf(tables, of),
+    type: call.type,
+    name: labelOfCall(call),
+  }));
+  return { calls: [], omitted: all.length - undos.length, undos };
 }
 
 function mapAround({ graph }: RunCallStates, call: GraphCall): string | undefined {

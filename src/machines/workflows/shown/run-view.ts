@@ -128,7 +128,9 @@ export class RunView {
     const step = steps.findLast((each) => each.state === "waiting") ?? steps.at(-1);
     const isUndoing = state === "undoing" || state === "undoFailed";
     const cause = isUndoing ? history.callAt(item.lastUndo) : end;
-    const ofAttempt = step?.state === "waiting" ? step.errors.at(-1) : undefined;
+    const isExhausted =
+      this.#run.state === "failed" && state === "inProgress" && step?.state === "failed";
+    const ofAttempt = step?.state === "waiting" || isExhausted ? step?.errors.at(-1) : undefined;
     return {
       key: keyOf(item),
       name: labelOfCall(item),

@@ -32,7 +32,10 @@ suite("going back to a step", () => {
       }
     });
     await w.start();
-    await assert.rejects(w.runs.retry("r"), /retry it with only \["charge"\]/);
+    await assert.rejects(
+      w.runs.retry("r"),
+      /gone on after the failure of "charge".*a retry with only/,
+    );
     await w.runs.retry("r", { from: "price" });
     assert.equal(
       timeline(await w.after()),

@@ -124,14 +124,14 @@ for (const options of [{}, { only: ["pay"] }]) {
 }
 
 for (const where of ["the run", "each item"])
-  test(`after an alert of ${where}, the refusal advises only with the map's name`, async () => {
+  test(`after an alert of ${where}, the refusal offers only, and names the map`, async () => {
     await using w = await payroll();
     await w.fail((ctx) =>
       where === "the run"
         ? withAlert(ctx, w.map(ctx))
         : w.map(ctx, (inner, n) => withAlert(inner, w.pay(inner, n))),
     );
-    await assert.rejects(w.runs.retry("r"), /only.*\["pay"\]/);
+    await assert.rejects(w.runs.retry("r"), /the failure of "pay", with .*a retry with only/);
     await w.runs.retry("r", { only: ["pay"] });
     await w.expectPaid([1, 4]);
   });

@@ -297,7 +297,7 @@ suite("the surroundings of a retry", () => {
     );
     await assert.rejects(
       w.runs.retry("r"),
-      /of workflow "c" cannot be retried: .* has undone "pay 2"/,
+      /of workflow "c" cannot repeat just its failed calls: .* has undone "pay 2"/,
     );
   });
 
@@ -318,7 +318,10 @@ suite("the surroundings of a retry", () => {
     await w.deploy((ctx) => withAlert(ctx, ctx.child("c", "other")));
     await w.db.workflows("other").remove((await w.start()).steps?.[0]?.child?.id ?? "");
     await w.after();
-    await assert.rejects(w.runs.retry("r"), /with only \["c"\].* accepted only with force$/);
+    await assert.rejects(
+      w.runs.retry("r"),
+      /the failure of "c".* a retry with only would .* accepted only with force$/,
+    );
     await w.runs.retry("r", { only: ["c"], force: true });
     assert.equal((await w.after()).state, "waiting");
   });

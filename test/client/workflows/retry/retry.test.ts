@@ -1,6 +1,7 @@
 /** A retry repeats what has failed, and nothing else. The bank's ledger is the judge. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
+import { adviceIn } from "../../../../src/protocol/retry-preview.ts";
 import { withLimits } from "../../../../simulator/cluster/small-limits.ts";
 import {
   type DryRun,
@@ -22,9 +23,10 @@ const sorted = (list: readonly unknown[]) => list.map(Number).sort((a, b) => a -
 /** Retries the run "r", and does what the refusal says. */
 async function followAdvice(runs: Workflows): Promise<unknown> {
   const refusal = await runs.retry("r").then(() => "accepted", String);
-  const [, id = "", option = "", value = ""] =
-    /run "(.+?)" of .* with (only|from) (\[.*\]|".*")/.exec(refusal) ?? assert.fail(refusal);
-  const options = { [option]: JSON.parse(value) as unknown };
+  const { run, isChoice, from } = adviceIn(refusal) ?? assert.fail(refusal);
+  const { id } = run;
+  assert.ok(isChoice, refusal);
+  const options = from === undefined ? { only: (await runs.get(id)).failedCalls ?? [] } : { from };
   await runs.retry(id, options);
   return options;
 }
@@ -347,7 +349,7 @@ suite("a retry with only", () => {
     w.bank.losing.clear();
     await assert.rejects(w.runs.retry("r", { only: ["pay 1"] }), /has undone "pay 11"/);
     // Another result of "pay 11" would give a new key to "pay 1", whose answer was lost.
-    await assert.rejects(w.runs.retry("r"), /cancel it, since going back may repeat/);
+    await assert.rejects(w.runs.retry("r"), /has undone "[^"]+"; compare their dry runs/);
     await w.runs.retry("r", { from: "item 1" });
     assert.deepEqual(
       [(await w.after("1m")).result, w.bank.paid.slice(16), w.bank.refunded],
