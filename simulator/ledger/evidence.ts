@@ -30,6 +30,7 @@ export interface Retry extends RetryRequest {
   /** Workers estimate the times in `before`, which is exact only if requests take no time. */
   readonly hasExactTimes: boolean;
   readonly listed: readonly RetriedCall[];
+  readonly warning: string | undefined;
 }
 
 /** A call, or its undo, has received the result of another item. */
@@ -57,9 +58,12 @@ export class Evidence {
   readonly reports: { id: string; step?: string; message: string }[] = [];
   /** The calls whose result or error has reached the code, by {@link callText}. */
   readonly settled = new Set<string>();
-
+  /** By receipt: the payments that a `catch` has made instead of a failed request, and its number. */
+  readonly fallbacks = new Map<number, number>();
   /** The receipts that the code held when it began a rollback that has succeeded. */
   readonly rolledBack = new Set<number>();
+  /** Likewise, the payments that had failed by a lost answer. A later retry may still get that. */
+  readonly rolledBackLost = new Set<number>();
   /** The fate of a signal with `start` that follows a cancel. */
   nextRun: "none" | "acknowledged" | "started" = "none";
   readonly #clock: Clock;

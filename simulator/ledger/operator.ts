@@ -159,7 +159,7 @@ export class Operator {
   async #retrySomehow(run: SeenRun): Promise<void> {
     let advice: Advice | undefined = { id: run.id, request: this.#randomRequest(run) };
     let refusal = await this.#retry(run.id, advice.request);
-    while ((advice = adviceIn(refusal ?? "", advice)) && !chance(this.#random, 0.2)) {
+    while ((advice = adviceIn(refusal ?? "", advice, this.#runs)) && !chance(this.#random, 0.2)) {
       this.#evidence.count("advice followed");
       refusal = await this.#retry(advice.id, advice.request);
       // A failed child may need a retry of its own first. The refusal then names that run.
@@ -192,10 +192,19 @@ export class Operator {
 
     const plan = await this.#ask(() => this.#workflows.retry(id, { ...request, dryRun: true }));
     const listed = plan instanceof TrubaError ? [] : plan.calls;
+    const warning = plan instanceof TrubaError ? undefined : plan.warning;
     const lines = listed.map((call) => `\n    ${Object.values(call).slice(1).join(" ")}`);
     const at = evidence.note(`RETRY ${id} ${JSON.stringify(request)}${lines.join("")}`);
     const hasExactTimes = this.#desk.isInstant;
-    evidence.retries.push({ ...request, id, at, before: this.#runs, hasExactTimes, listed });
+    evidence.retries.push({
+      ...request,
+      id,
+      at,
+      before: this.#runs,
+      hasExactTimes,
+      listed,
+      warning,
+    });
     const answer =
       plan instanceof TrubaError && !this.#desk.isInstant
         ? (this.#requestsCount++, plan)
@@ -273,14 +282,14 @@ export class Operator {
   }
 }
 
-/** The request that a refusal spells out, for the run that it names last before that. */
-function adviceIn(refusal: string, refused: Advice): Advice | undefined {
+/** A request that the refusal offers, for the run that it names. A cancel is left to chance. */
+function adviceIn(refusal: string, refused: Advice, runs: Snapshot): Advice | undefined {
   if (refusal.endsWith("repeat this retry with force"))
     return { ...refused, request: { ...refused.request, force: true } };
   const force = refusal.includes("accepted only with force") && { force: true };
-  const [, id, option, value] =
-    /.*run "([^"]+)".*; .*\b(only|from) (\[".*?"\]|"[^"]+")/.exec(refusal) ?? [];
-  return id === undefined
-    ? undefined
-    : { id, request: { [must(option)]: JSON.parse(must(value)) as unknown, ...force } };
+  const [, id = ""] = /^run "([^"]+)"/.exec(refusal) ?? [];
+  const [, from] = /with from "([^"]+)"/.exec(refusal) ?? [];
+  if (from !== undefined) return { id, request: { from, ...force } };
+  const only = refusal.includes("a retry with only") ? runs.get(id)?.failedCalls : undefined;
+  return only && { id, request: { only: [...only], ...force } };
 }

@@ -74,7 +74,7 @@ interface Place {
   readonly namesPerson: boolean;
   readonly undoUnfinished: boolean;
   /** The receipts of this scope's own calls, and of its items that have ended. */
-  readonly held: Receipt[];
+  readonly held: (Receipt & { readonly isLost?: true })[];
 }
 
 type Receipts = Promise<readonly Receipt[]>;
@@ -148,6 +148,7 @@ export class ProgramCode {
       case "rethrow":
         return this.#part(program.body, place).catch(async (error: unknown) => {
           const receipts = await this.#part(program.handler, place);
+          if (program.is === "catch") this.#noteFallback(error, receipts);
           if (program.is === "rethrow") throw error;
           return receipts;
         });
@@ -167,7 +168,8 @@ export class ProgramCode {
       case "rollback": {
         const held = [...place.held];
         await ctx.rollback();
-        for (const { number } of held) this.#evidence.rolledBack.add(number);
+        for (const { number, isLost } of held)
+          (isLost ? this.#evidence.rolledBackLost : this.#evidence.rolledBack).add(number);
       }
     }
     return [];
@@ -181,6 +183,7 @@ export class ProgramCode {
       heedsAbort,
       undo,
       undoUnfinished,
+      onExhausted,
       attempts = 2,
       backoffMs = 20,
     } = payment;
@@ -190,7 +193,11 @@ export class ProgramCode {
       undo === undefined ? "never" : isAlways ? "always" : "if finished";
     const uuid = payment.usesUuid === true ? place.ctx.uuid() : undefined;
     const sent = { ...order, undoes, attempts, ...present({ ms, fault, heedsAbort, uuid }) };
-    const options: object = present({ undo: undo && this.#undo(order, undo), undoUnfinished });
+    const options: object = present({
+      undo: undo && this.#undo(order, undo),
+      undoUnfinished,
+      onExhausted,
+    });
     const pay = (step: StepContext) => {
       for (const each of this.#mixUps) this.#evidence.mixUp(each);
       if (this.#crowdedMap !== undefined)
@@ -202,10 +209,32 @@ export class ProgramCode {
         ? place.ctx.task(name, payments, sent, options)
         : place.ctx.step(name, pay, { attempts, backoff: { first: backoffMs }, ...options });
     if (payment.reusesValue === true) sent.item += " (overwritten)";
-    const receipt = await this.#outcome(order, called);
-
+    const receipt = await this.#outcome(order, called).catch((error: unknown) => {
+      this.#noteFailure(order, payment, error, place);
+      throw error;
+    });
     place.held.push(receipt);
     return [receipt];
+  }
+
+  #noteFallback(error: unknown, receipts: readonly Receipt[]): void {
+    const [, number] =
+      /^(?:task .*: )?request (\d+), the payment/.exec((error as Error).message) ?? [];
+    for (const receipt of number === undefined ? [] : receipts)
+      this.#evidence.fallbacks.set(receipt.number, Number(number));
+  }
+
+  /** A rollback must also deal with a payment whose answer was lost. */
+  #noteFailure(order: Order, { onExhausted }: Payment, error: unknown, place: Place): void {
+    const { message } = error as Error;
+    const [, number] = /request (\d+), the payment/.exec(message) ?? [];
+    if (number === undefined) return;
+    if (onExhausted === "fail" && !message.endsWith("declines"))
+      this.#evidence.violate("an exhausted call throws", callText(order.call));
+    const { key = "" } = this.#ledger.requests.find(({ at }) => at === Number(number)) ?? {};
+    const effect = this.#ledger.effects.get(key);
+    if (effect !== undefined && effect.at <= Number(number))
+      place.held.push({ item: order.item, number: effect.at, isLost: true });
   }
 
   async #child(child: Child, place: Place): Receipts {

@@ -35,6 +35,7 @@ export interface Payment extends Work, Undoable {
   readonly attempts?: number;
   readonly backoffMs?: number;
   readonly usesUuid?: boolean;
+  readonly onExhausted?: "fail";
 }
 
 export interface Child extends Undoable {
@@ -98,6 +99,8 @@ export interface Plan {
   readonly program: Program;
   /** The timeout of the outermost run. */
   readonly timeout?: number;
+  /** Version 0.7.0 has no `onExhausted`, and does not report a stopped call whose answer was lost. */
+  readonly hasReleasedWorkers?: true;
 }
 
 /** The parts that version 0.6.0 does not know. */
@@ -128,6 +131,8 @@ export function randomPlan(
   features = pick(new SeededRandom(seed + 3), featureMixtures),
 ): Plan {
   const random = new SeededRandom(seed);
+  const forExhaustion = new SeededRandom(seed + 5);
+  const failShare = pick(forExhaustion, [0, 0, 0, 0.5, 1]);
   const hasMaps = features.includes("map");
   const oneOf = <const T>(...choices: T[]): T => pick(random, choices);
   const maybe = <const T>(share: number, value: T) => (chance(random, share) ? value : undefined);
@@ -165,6 +170,7 @@ export function randomPlan(
     }),
     ...maybe(0.7, present({ undo: undo(), undoUnfinished: maybe(0.35, true) })),
     ...(hasMaps && maybe(0.3, { usesUuid: true })),
+    ...(chance(forExhaustion, failShare) && { onExhausted: "fail" }),
     // A map only counts the attempts between the first and the last.
     ...(hasMaps && is === "step" && maybe(0.3, { attempts: 4, backoffMs: oneOf(10, 10, 2_000) })),
   });
@@ -275,6 +281,13 @@ export function randomPlan(
     : [tree(oneOf(1, 2, 4), outermost), tree(oneOf(1, 3, 6), outermost)];
   const timeout = maybe(0.15 + hangShare, oneOf(50, 200, 1_000, 5_000));
   return { seed, program: { is: "sequence", of }, ...present({ timeout }) };
+}
+
+export function forReleasedWorkers(plan: Plan): Plan {
+  const text = JSON.stringify(plan, (name, value: unknown) =>
+    name === "onExhausted" ? undefined : value,
+  );
+  return { ...(JSON.parse(text) as Plan), hasReleasedWorkers: true };
 }
 
 /** The program and all its parts. */

@@ -14,6 +14,7 @@ import type { Ledger, Order, Request } from "./ledger.ts";
 export function judgeRetries(evidence: Evidence, ledger: Ledger): void {
   judgeKeys(evidence, ledger);
   judgePayments(evidence, ledger);
+  judgeFallbacks(evidence, ledger);
   judgeBookings(evidence, ledger);
   judgeDryRuns(evidence, ledger);
   judgeAttempts(evidence, ledger);
@@ -102,7 +103,7 @@ function judgePayments(evidence: Evidence, ledger: Ledger): void {
     const [reason] = retries.flatMap((retry) => {
       if (renewsUnrecorded(retry, first.order) && isReported(evidence, first))
         return "after a crash left no record";
-      if (entriesFor(retry, first.order).every(({ key }) => key === "same")) return [];
+      if (!namesRepeat(retry, first.order)) return [];
       if ([first.key, ...runsOf(first.order)].some((key) => ledger.refunds.has(key)))
         return "after a refund";
       if (asksFor(evidence, retry, first.order)) return "on request";
@@ -115,6 +116,27 @@ function judgePayments(evidence: Evidence, ledger: Ledger): void {
     });
     if (reason !== undefined) evidence.count(`paid again ${reason}`);
     else evidence.violate("an item is paid twice", `${item}, by a ${first.order.call.type}`);
+  }
+}
+
+/** A retry may repeat a failure that a fallback has made up for only if its dry run says so. */
+function judgeFallbacks(evidence: Evidence, ledger: Ledger): void {
+  for (const [number, failedAt] of evidence.fallbacks) {
+    const fallback = ledger.effectOf({ item: "", number });
+    const failed = ledger.requests.find(({ at }) => at === failedAt);
+    if (fallback === undefined || failed === undefined) continue;
+    const second = ledger.requests.find(
+      ({ at, order }) => at > fallback.at && order.item === failed.order.item,
+    );
+    if (second === undefined || ledger.refunds.has(fallback.key)) continue;
+    const { call } = failed.order;
+    const retries = evidence.retries.filter(({ at }) => failed.at < at && at < second.at);
+    const isNamed = (retry: Retry): boolean =>
+      (runsOf(failed.order).includes(retry.id) &&
+        retry.warning?.includes("has gone on") === true) ||
+      entriesFor(retry, fallback.order).some(({ key }) => key !== "same");
+    if (retries.some(isNamed)) evidence.count("repeated after its fallback, with a warning");
+    else evidence.violate("a handled failure is repeated without a warning", callText(call));
   }
 }
 
@@ -171,6 +193,14 @@ function entriesFor({ listed }: Retry, { call, path }: Order): RetriedCall[] {
   const calls = [call, ...path.filter(({ type }) => type === "child")];
   return listed.filter(
     (entry) => entry.effect.startsWith("repeat") && calls.some((each) => isSameCall(each, entry)),
+  );
+}
+
+/** Whether the dry run gives the call a new key. It can name only the child if the call has no record. */
+function namesRepeat(retry: Retry, order: Order): boolean {
+  const isRecorded = stepOf(retry.before, order.call) !== undefined;
+  return entriesFor(retry, order).some(
+    (entry) => entry.key !== "same" && (!isRecorded || isSameCall(entry, order.call)),
   );
 }
 

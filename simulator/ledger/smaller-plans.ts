@@ -6,6 +6,7 @@ import type { Plan } from "./program.ts";
 const seedsCount = 3;
 const requiredMembers = new Set([
   "seed",
+  "hasReleasedWorkers",
   "program",
   "is",
   "name",

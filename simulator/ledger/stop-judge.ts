@@ -1,4 +1,7 @@
 /** Judges stops: each effect with an undo is undone or reported, and nothing else is undone. */
+import { must } from "../../src/base/assert.ts";
+import { notUndoneHeading } from "../../src/protocol/reason.ts";
+import type { RetriedCall } from "../../src/protocol/results/workflow-results.ts";
 import { isFinished } from "../../src/protocol/verbs/workflow-fields.ts";
 import {
   type CallId,
@@ -16,6 +19,8 @@ import { partsOf } from "./program.ts";
 interface Debt {
   readonly what: string;
   readonly at: number;
+  /** Its answer was lost, and its undo needs that. */
+  readonly lacksResult?: boolean;
   /** Its call, and then the scopes and child calls around it. */
   readonly calls: readonly CallId[];
 }
@@ -59,8 +64,9 @@ function debtsOf(evidence: Evidence, { effects, refunds }: Ledger, runs: Snapsho
     const { undoes, item, call, path } = effect.order;
     if (undoes === "never" || refunds.has(effect.key)) continue;
     const what = `${isAnswered(effect) ? "finished" : "unfinished"} ${call.type} ${item} of ${call.id}`;
-    if (undoes === "always" || isAnswered(effect))
-      debts.push({ what, at: effect.at, calls: [call, ...path.toReversed()] });
+    const lacksResult = undoes !== "always" && !isAnswered(effect);
+    if (!lacksResult || evidence.plan.hasReleasedWorkers !== true)
+      debts.push({ what, at: effect.at, lacksResult, calls: [call, ...path.toReversed()] });
   }
   for (const [id, { path, hasUndo }] of evidence.runs)
     if (hasUndo && runs.get(id)?.state === "done" && !refunds.has(id))
@@ -68,7 +74,7 @@ function debtsOf(evidence: Evidence, { effects, refunds }: Ledger, runs: Snapsho
   return debts;
 }
 
-function stopsAround(evidence: Evidence, { at, calls }: Debt, runs: Snapshot): Stop[] {
+function stopsAround(evidence: Evidence, { at, calls, lacksResult }: Debt, runs: Snapshot): Stop[] {
   const stops: Stop[] = [];
   for (const id of new Set(calls.map((call) => call.id))) {
     const run = runs.get(id);
@@ -87,7 +93,7 @@ function stopsAround(evidence: Evidence, { at, calls }: Debt, runs: Snapshot): S
     if (
       id === calls[0]?.id &&
       own.slice(1).every(({ role }) => role) &&
-      evidence.rolledBack.has(at)
+      (evidence.rolledBack.has(at) || (lacksResult && evidence.rolledBackLost.has(at)))
     )
       stops.push({ what: "a rollback", error: undefined });
     // From here on, the undo of the child stands for its calls.
@@ -98,11 +104,20 @@ function stopsAround(evidence: Evidence, { at, calls }: Debt, runs: Snapshot): S
 
 function reportOf(
   evidence: Evidence,
-  { at, calls }: Debt,
+  { at, calls, lacksResult }: Debt,
   stop: Stop,
   runs: Snapshot,
 ): string | undefined {
-  if (stop.error?.includes("the refund of")) return "a failed undo";
+  const texts = [
+    ...evidence.reports,
+    ...[...runs.values()].flatMap(({ id, error }) => (error ? { id, ...error } : [])),
+  ];
+  const isListed = ({ id, type, name }: CallId, heading: string): boolean =>
+    texts.some(
+      (each) => each.id === id && each.message.split(heading)[1]?.includes(`${type} "${name}"`),
+    );
+  const own = must(calls[0]);
+  if (lacksResult && isListed(own, "a stop has not undone")) return "a lost answer";
   const isGivenUp = ({ id, type, name }: CallId): boolean =>
     runs.get(id)?.error?.message.includes(`${type} "${name}" (it was given up`) === true ||
     evidence.reports.some(
@@ -114,16 +129,19 @@ function reportOf(
       (each) => each.id === id && each.message.includes(`${type} "${name}" (a retry has set it`),
     );
   if (calls.some(isSetAside)) return "set aside";
-  const texts = [...evidence.reports, ...[...runs.values()].flatMap(({ error }) => error ?? [])];
   const isLate = ({ type, name }: CallId): boolean =>
     texts.some(({ message }) => message.includes(`${type} "${name}" (its item had failed`));
   if (stop.what === "a rollback" && calls.slice(0, 1).some(isLate)) return "a late rollback";
   const isNamed = ({ type, name }: CallId): boolean =>
     type === "child" && stop.error?.includes(`child "${name}" (`) === true;
   if (calls.slice(0, 1).some(isNamed)) return "a child that was not undone";
+  if (stop.error?.includes("the refund of") && isListed(own, notUndoneHeading))
+    return "a failed undo";
   const announced = evidence.retries.flatMap((retry) => (retry.at > at ? retry.listed : []));
   const isLost = (call: CallId): boolean =>
     runs.get(call.id)?.lostUndos?.includes(call.name) === true &&
     announced.some((entry) => entry.losesUndo === true && isSameCall(entry, call));
-  return calls.some(isLost) ? "a lost undo" : undefined;
+  if (calls.some(isLost)) return "a lost undo";
+  const isPassed = (entry: RetriedCall): boolean => isSameCall(entry, own) && entry.key !== "same";
+  return lacksResult && announced.some(isPassed) ? "a lost answer, by a dry run" : undefined;
 }

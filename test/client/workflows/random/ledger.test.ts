@@ -31,6 +31,28 @@ const alerting = (body: Program): Program => ({
 const programs: Record<string, Program> = {
   "a parallel payroll with an alert": alerting({ ...loop, join: "all", limit: 2 }),
   "a loop with one name over a changing list": { ...loop, list: "changing", sharesNames: true },
+  "a fallback after a lost answer": {
+    is: "sequence",
+    of: [
+      {
+        is: "catch",
+        body: { is: "step", name: "card", fault, undo: {} },
+        handler: { is: "step", name: "wallet" },
+      },
+      { is: "step", name: "ship", fault: { ...fault, repairs: 2 } },
+    ],
+  },
+  "a scope whose calls fail the run when they are exhausted": alerting({
+    is: "scope",
+    name: "scope",
+    body: {
+      is: "sequence",
+      of: [
+        { ...pay, is: "task", onExhausted: "fail" },
+        { ...pay, name: "ship", fault: { ...fault, repairs: 2 }, onExhausted: "fail" },
+      ],
+    },
+  }),
   "a failed child with a task": alerting({
     is: "child",
     name: "child",
