@@ -27,6 +27,8 @@ export class LedgerCheck {
       for (const { evidence } of this.#plays.values()) {
         if (run === undefined || !evidence.runs.has(run.id)) continue;
         evidence.reports.push({ ...run, message });
+        if (message.includes("the code no longer makes"))
+          evidence.violate("unchanged code is reported as changed", message);
         if (!message.startsWith("request")) evidence.note(`onError of ${run.id}: ${message}`);
       }
     };

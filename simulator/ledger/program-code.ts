@@ -221,7 +221,8 @@ export class ProgramCode {
     const [, number] =
       /^(?:task .*: )?request (\d+), the payment/.exec((error as Error).message) ?? [];
     for (const receipt of number === undefined ? [] : receipts)
-      this.#evidence.fallbacks.set(receipt.number, Number(number));
+      if (!this.#evidence.fallbacks.has(receipt.number))
+        this.#evidence.fallbacks.set(receipt.number, Number(number));
   }
 
   /** A rollback must also deal with a payment whose answer was lost. */

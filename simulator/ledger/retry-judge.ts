@@ -126,7 +126,7 @@ function judgeFallbacks(evidence: Evidence, ledger: Ledger): void {
     const failed = ledger.requests.find(({ at }) => at === failedAt);
     if (fallback === undefined || failed === undefined) continue;
     const second = ledger.requests.find(
-      ({ at, order }) => at > fallback.at && order.item === failed.order.item,
+      ({ at, order }) => at > Math.max(fallback.at, failed.at) && order.item === failed.order.item,
     );
     if (second === undefined || ledger.refunds.has(fallback.key)) continue;
     const { call } = failed.order;
