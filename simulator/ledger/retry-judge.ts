@@ -29,9 +29,16 @@ export function judgeFailure(evidence: Evidence, id: string, runs: Snapshot): vo
   for (const { state, child, name } of retry.before.get(id)?.steps ?? []) {
     const old = retry.before.get(child?.id ?? "");
     if (state !== "waiting" || old?.state !== "failed") continue;
-    // A child that has undone its work needs a retry of its own, so none of its calls is listed.
-    const hasUndone = old.steps?.some(({ type }) => type === "undo") === true;
-    if (hasUndone && retry.listed.every((entry) => entry.id !== old.id)) continue;
+    // A child that has undone its work, or has gone on after a failure, needs a retry of its own.
+    // So none of its calls is listed.
+    const steps = old.steps ?? [];
+    const failedAtMs = Math.min(
+      ...steps.flatMap((step) => (step.state === "failed" && step.endedAtMs) || []),
+    );
+    const hasReacted = steps.some(
+      (step) => step.type === "undo" || (step.state === "done" && step.startedAtMs >= failedAtMs),
+    );
+    if (hasReacted && retry.listed.every((entry) => entry.id !== old.id)) continue;
     if (old.error?.message === error?.message && error?.message.startsWith("request"))
       evidence.violate("a retry leaves a failure", `child "${name}" of ${id}`);
   }
