@@ -44,7 +44,7 @@ export function dryRunText(dryRun: DryRun, run: NamedRun | undefined, isPreview 
 export function choiceText({ request, preview }: Choice, run: NamedRun): string {
   let heading = "A cancel";
   if ("from" in request) heading = `A retry with from ${JSON.stringify(request.from)}`;
-  else if ("only" in request) heading = "A retry with only, if it names all failed calls";
+  else if ("only" in request) heading = "A retry with only the failed calls";
   const text = typeof preview === "string" ? cellText(preview) : dryRunText(preview, run, true);
   const isRefused = typeof preview === "string" && !("cancel" in request);
   return `\n${cellText(heading)}${isRefused ? " is refused" : ""}:\n${text.replaceAll(/^/gm, "  ")}`;

@@ -40,6 +40,6 @@ export async function retryExhausted(
   for (const run of skipped)
     process.stderr.write(`truba: ${cellText(`skipped ${runText(run)}: ${run.reason}`)}\n`);
   if (skipped.length > 0) process.exitCode = 1;
-  const text = `Retried ${retried.length} of ${counted(runs.length, "exhausted run")}.\n`;
+  const text = `Retried ${cellText(retried.length)} of ${counted(runs.length, "exhausted run")}.\n`;
   return print(json ? jsonLine({ retried, skipped }) : text);
 }

@@ -32,7 +32,7 @@ import { isOwnFatalError, recordedError } from "./recorded-error.ts";
 import { awaitOutsideStep, Blocked, type End, NewerRun, type Replay } from "./replay.ts";
 import type { RunCache } from "../run-cache.ts";
 import type { RunKeys } from "./run-keys.ts";
-import { setAsideIn } from "./set-aside.ts";
+import { keptWithUndo, setAsideIn } from "./set-aside.ts";
 import type { SharedOutput } from "./shared-output.ts";
 import { cancelRun, graceFields } from "./stops.ts";
 import { givenUpError, stopTask } from "./tasks.ts";
@@ -306,10 +306,7 @@ export class DeliveryEnd {
   #warnOfDroppedUndos(): void {
     const { host, id, replay } = this.#parts;
     const { undos, calls, order } = replay;
-    const setAside = [...order.kept.keys()]
-      .map((place) => must(order.events[place]))
-      .filter((event) => event.event === "done")
-      .findLast(({ hasUndo }) => hasUndo);
+    const setAside = keptWithUndo(order).at(-1);
     const last = undos.stack.at(-1)?.of ?? [...calls.failedChildren].at(-1) ?? setAside;
     if (last === undefined) return;
     host.warnRarely(

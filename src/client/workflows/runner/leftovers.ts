@@ -5,14 +5,20 @@
  */
 import { limits } from "../../../base/limits.ts";
 import { notUndoneHeading, truncated } from "../../../protocol/reason.ts";
-import { callOfKey, type Loss, type RecordedError } from "../../../protocol/workflow-history.ts";
+import {
+  type CallEvent,
+  callOfKey,
+  keyOfCall,
+  type Loss,
+  type RecordedError,
+} from "../../../protocol/workflow-history.ts";
 import { type RunSignal, replacedChild } from "../../../protocol/verbs/workflow-fields.ts";
 import { type Call, hasUndo } from "./call-tree.ts";
 import { callText } from "./calls.ts";
 import { parsed } from "../definition.ts";
 import type { HistoryWriter } from "./history-writer.ts";
 import type { Replay } from "./replay.ts";
-import { setAsideIn } from "./set-aside.ts";
+import { keptWithUndo, setAsideIn } from "./set-aside.ts";
 
 const reasons: Readonly<Record<Loss, string>> = {
   givenUp: "it was given up, and may still take effect",
@@ -53,15 +59,22 @@ export function withLeftovers(
   const lost = [...undos.losses].flatMap(([key, loss]) =>
     calls.open.has(key) ? [] : itemText(callText(callOfKey(key)), reasons[loss]),
   );
-  // A cancel takes such calls over, or notes their loss.
-  const setAside = (calls.root.isEnding ? [] : setAsideIn(replay, request === "manual")).map(
-    (call) => itemText(callText(call), "a retry has set it aside"),
+  const setAside = setAsideOf(replay, request === "manual").map((call) =>
+    itemText(callText(call), "a retry has set it aside"),
   );
   const items = [...owed, ...setAside, ...lost, ...[...ends].flatMap(leftByChild)];
   if (items.length === 0) return undefined;
   const needsCancel = setAside.length > 0 && request !== "manual";
   const remedy = remedies[needsCancel ? "cancel" : owed.length > 0 ? request : "manual"];
   return `${withoutRemedy(message)}${notUndoneHeading}${listText(items)}${remedy}`;
+}
+
+function setAsideOf(replay: Replay, endsRun: boolean): CallEvent[] {
+  const { calls, order, undos } = replay;
+  if (!calls.root.isEnding) return setAsideIn(replay, endsRun);
+  // A cancel takes such calls over, or notes their loss. But a rollback that was under way may have
+  // dropped one before it got its result back.
+  return endsRun ? keptWithUndo(order).filter((call) => !undos.losses.has(keyOfCall(call))) : [];
 }
 
 /** The report of a stop that has passed over these calls (`doubtful-calls.ts`). */

@@ -15,7 +15,7 @@ export function setAsideIn(
   { order, scopes, calls, undos, wasRetried }: Replay,
   endsRun: boolean,
 ): CallEvent[] {
-  const { events, kept } = order;
+  const { events } = order;
   if (!wasRetried || (!endsRun && scopes.undone.size === 0)) return [];
   const ofScopes = events.filter((event) => "type" in event).filter(({ type }) => type === "scope");
   const outerOf = new Map<string | undefined, string | undefined>(
@@ -27,19 +27,23 @@ export function setAsideIn(
     for (const key of path) path.add(outerOf.get(key));
     return [...path].some((key) => scopes.undone.has(key));
   };
-  const finished = [...kept.keys()]
-    .map((place) => must(events[place]))
-    .filter((event) => event.event === "done")
-    .filter(({ hasUndo }) => hasUndo);
   const owned = new Set([...undos.stack, ...undos.owed].map(({ of }) => keyOfCall(of)));
   const isLeft = (event: CallEvent): boolean =>
     !calls.open.has(keyOfCall(event)) && !owned.has(keyOfCall(event));
   const unfinished = new Map(
     [...unreached(events), ...skippedChildren(order)].map((event) => [keyOfCall(event), event]),
   );
-  return [...finished, ...[...unfinished.values()].filter(isLeft)].filter(
+  return [...keptWithUndo(order), ...[...unfinished.values()].filter(isLeft)].filter(
     (call) => endsRun || isWithin(call),
   );
+}
+
+/** The results of the finished calls with an undo that the code has not received again. */
+export function keptWithUndo({ events, kept }: HistoryOrder): CallEvent[] {
+  return [...kept.keys()]
+    .map((place) => must(events[place]))
+    .filter((event) => event.event === "done")
+    .filter(({ hasUndo }) => hasUndo);
 }
 
 /**

@@ -238,3 +238,27 @@ test("a signal reaches a wait by the name that get shows, also with schemas and 
   await assert.rejects(contracts.signal("r", "sign/bob/signed", 1 as never), { code: "BADVALUE" });
   await assert.rejects(contracts.signal("r", "bob/signed" as "signed", ""), /has no signal/);
 });
+
+test("a cancel during a rollback names the set-aside call that it cannot undo", async () => {
+  await using w = await workshop();
+  const book = async (ctx: WorkflowContext, ...names: string[]) => {
+    for (const name of names) await undoable(ctx, w.ran, name, () => w.pause(10));
+  };
+  await w.deploy(async (ctx) => {
+    await book(ctx, "first");
+    const charge = ctx.step("charge", () => w.pause(25).then(lost), once);
+    await Promise.all([book(ctx, "a", "b", "c"), charge.catch(() => ctx.rollback())]);
+  });
+  await w.start();
+  await w.after("1m");
+  await w.runs.retry("r", { only: ["a"] });
+  assert.match(
+    (await w.after("1m")).error?.message ?? "",
+    /"b" .*"c" .*cancel the run to complete/,
+  );
+  w.ran.length = 0;
+  await w.runs.cancel("r");
+  const { error } = await w.after("1m");
+  assert.deepEqual(w.ran, ["undo first", "undo b"]);
+  assert.match(error?.message ?? "", /not undone: step "c" .*undo them yourself$/);
+});
