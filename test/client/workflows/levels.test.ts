@@ -67,6 +67,25 @@ test("feature level 3 refuses keepFailed, and keeps results in its smaller reser
   await assert.rejects(runs.result((await runs.start()).id), /restart is 1200002 .* is 1000000/);
 });
 
+for (const [level, error] of [
+  [3, /onExhausted "fail" needs feature level 4/],
+  [4, /has used up its attempts/],
+] as const)
+  test(`onExhausted needs feature level 4, here at level ${level}`, async () => {
+    await using node = await TestNode.start({ maxLevel: level, gateway: false });
+    await using db = await connect(await node.httpUrl());
+    const runs = db.workflows("w", { onExhausted: "fail" });
+    let count = 0;
+    await using _worker = runs.work({ onError() {} }, (ctx) =>
+      ctx.step("a", () => assert.equal(++count, 2), { attempts: 1 }),
+    );
+    const { id } = await runs.start();
+    await assert.rejects(runs.result(id), error);
+    if (level === 3) return assert.equal(count, 0);
+    await db.retryExhaustedRuns();
+    await runs.result(id);
+  });
+
 suite("workflows at feature level 2", () => {
   for (const way of ways)
     test(`only the new features fail with NOTSUPPORTED, ${way}`, async () => {
