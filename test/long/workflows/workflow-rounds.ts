@@ -99,7 +99,8 @@ export async function workflowRounds({ runs, seed, flags, say }: WorkflowRounds)
   );
   const lines = readFileSync(journalIn(folder), "utf8").trimEnd().split("\n");
   const journal = lines.map((line) => JSON.parse(line) as Execution);
-  const repeated = checkJournal(inOrderOfStarts(journal, faults.pauses), orders.steps);
+  const recorded = new Set([...orders.steps.values()].flatMap((steps) => pluck(steps, "result")));
+  const repeated = checkJournal(inOrderOfStarts(journal, faults.pauses, recorded), orders.steps);
   return `All held: ${runs} runs, ${shipped.length} tasks, ${orders.retries} retries, ${parked.length} runs blocked and healed; ${faults.text}; ${repeated} of ${journal.length} executions repeated an unrecorded attempt`;
 }
 
@@ -291,15 +292,21 @@ interface Pause {
 
 /**
  * A worker may be paused after the library's last check, and before a step reads the clock. So the
- * steps of one run count as begun before the pause, if they are the first to follow it at once.
+ * steps of one run count as begun before the pause, if they are the first to follow it at once. One
+ * whose result is `recorded` has held its run, so it keeps its time.
  */
-function inOrderOfStarts(journal: readonly Execution[], pauses: readonly Pause[]): Execution[] {
+function inOrderOfStarts(
+  journal: readonly Execution[],
+  pauses: readonly Pause[],
+  recorded: ReadonlySet<unknown>,
+): Execution[] {
   const startedAtMs = new Map<Execution, number>();
   for (const { pid, atMs, endMs } of pauses) {
     const next = journal.filter(
       (each) => each.pid === pid && each.atMs > atMs + stopMs / 2 && each.atMs < endMs + 100,
     );
-    for (const each of next) if (each.order === next[0]?.order) startedAtMs.set(each, atMs);
+    for (const each of next)
+      if (each.order === next[0]?.order && !recorded.has(each.mark)) startedAtMs.set(each, atMs);
   }
   const startOf = (each: Execution): number => startedAtMs.get(each) ?? each.atMs;
   return journal.toSorted((a, b) => startOf(a) - startOf(b));
