@@ -88,7 +88,7 @@ const playMaxMs = 60_000;
 const writesMaxCount = 2_000;
 /** The errors that a worker may report: a program's own failures, and the loss of a run. */
 const expectedReport =
-  /p[.\d]* (fails|throws)|NOQUEUE|FENCED|NOSESSION|was cancelled|given up|its timeout|its former key|may have acted without returning/;
+  /p[.\d]* (fails|throws)|NOQUEUE|FENCED|NOSESSION|was cancelled|given up|its timeout|its former key|may have acted without returning|has ended after a retry/;
 
 export class Play {
   readonly runs = new Map<string, Run>();
