@@ -69,7 +69,11 @@ function judgeAttempts(evidence: Evidence, { requests }: Ledger): void {
         each.at <= request.at &&
         retriesBetween(evidence, each, request).length === 0,
     );
-    if (length > attempts) evidence.violate("a call gets too many attempts", callText(call));
+    // Going back takes effect only once the open children have ended, and may then renew the attempts.
+    const last = evidence.retries.findLast(({ at }) => at < request.at);
+    const isLate = last?.listed.some(({ type, state }) => type === "child" && state === "open");
+    if (length > attempts * (isLate && last?.from !== undefined ? 2 : 1))
+      evidence.violate("a call gets too many attempts", callText(call));
   }
 }
 
