@@ -161,7 +161,17 @@ function asksForFailedItems({ id, only, from, before }: Retry, { step }: SeenMap
 
 /** The code checks how many items it has begun. This checks the requests, so it holds after a retry. */
 function judgeConcurrency(evidence: Evidence, requests: readonly Request[]): void {
-  const awaited = requests.filter(({ end }) => end?.wasHeard() === true);
+  // An open task or child goes on if a retry sets its item aside, as after a changed list.
+  const isSetAside = ({ order: { call, path } }: Request): boolean =>
+    evidence.retries.some(({ listed }) =>
+      listed.some(
+        (entry) =>
+          entry.state === "open" &&
+          entry.effect === "keepOrSetAside" &&
+          [call, ...path].some((each) => isSameCall(each, entry)),
+      ),
+    );
+  const awaited = requests.filter((each) => each.end?.wasHeard() === true && !isSetAside(each));
   for (const { order, at } of awaited)
     for (const [depth, map] of order.path.entries()) {
       const part = map.role === "map" ? partOf(evidence, map) : undefined;
