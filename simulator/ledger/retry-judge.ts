@@ -112,7 +112,7 @@ function judgePayments(evidence: Evidence, ledger: Ledger): void {
       (retry) => retry.at < effect.at && (first.at < retry.at || replacesRunOf(retry, first.order)),
     );
     const [reason] = retries.flatMap((retry) => {
-      if (renewsUnrecorded(retry, first.order) && isReported(evidence, first))
+      if (isUnrecorded(retry, first.order) && isReported(evidence, first))
         return "after a crash left no record";
       if (!namesRepeat(retry, first.order)) return [];
       if ([first.key, ...runsOf(first.order)].some((key) => ledger.refunds.has(key)))
@@ -177,7 +177,9 @@ function judgeDryRuns(evidence: Evidence, { requests }: Ledger): void {
       (retry) => first.key !== request.key && replacesRunOf(retry, first.order),
     );
     const retries = [...replacing, ...retriesBetween(evidence, first, request)];
-    if (retries.some((retry) => renewsUnrecorded(retry, first.order))) continue;
+    const renewsUnlisted = (retry: Retry): boolean =>
+      isUnrecorded(retry, first.order) && (repeatsFinished(retry) || isReported(evidence, first));
+    if (retries.some(renewsUnlisted)) continue;
     const keys = retries.flatMap((retry) => entriesFor(retry, first.order)).map(({ key }) => key);
     const hasEnded = retries.some(({ before }) => stepOf(before, call)?.state === "done");
     if (hasEnded && keys.length === 0) evidence.violate("a dry run omits a repeat", callText(call));
@@ -259,8 +261,8 @@ function isInCancelledChild({ before }: Retry, order: Order): boolean {
 }
 
 /** No dry run can list a step whose worker was lost before it had written anything about it. */
-function renewsUnrecorded(retry: Retry, { call }: Order): boolean {
-  return call.id === retry.id && stepOf(retry.before, call) === undefined && repeatsFinished(retry);
+function isUnrecorded(retry: Retry, { call }: Order): boolean {
+  return call.id === retry.id && stepOf(retry.before, call) === undefined;
 }
 
 function isReported({ reports }: Evidence, { key }: Request): boolean {

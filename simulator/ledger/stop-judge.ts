@@ -142,6 +142,8 @@ function reportOf(
     runs.get(call.id)?.lostUndos?.includes(call.name) === true &&
     announced.some((entry) => entry.losesUndo === true && isSameCall(entry, call));
   if (calls.some(isLost)) return "a lost undo";
-  const isPassed = (entry: RetriedCall): boolean => isSameCall(entry, own) && entry.key !== "same";
+  // A stop reports only the calls that the code has made again.
+  const isPassed = (entry: RetriedCall): boolean =>
+    isSameCall(entry, own) && (entry.key !== "same" || stepOf(runs, own) === undefined);
   return lacksResult && announced.some(isPassed) ? "a lost answer, by a dry run" : undefined;
 }
