@@ -124,6 +124,7 @@ suite("the package's entry points", () => {
       "StoreCredentials",
       "Timer",
       "TlsTrust",
+      "UntilOptions",
       "VirtualClock",
       "open",
     ]);

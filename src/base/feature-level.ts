@@ -151,8 +151,6 @@ export const featureLevels = {
   historyTails: 4,
   /** A retry keeps the calls that it need not repeat: `only`, dry runs, and unreceived failures. */
   exactRetry: 4,
-  /** Only the library has changed for it. Its retry needs `exactRetry` and `taskStops`. */
-  onExhausted: 4,
   /** `ctx.map`: its compact records, and the note with the attempts that have no record. */
   maps: 4,
   /** A cancel keeps the run's deadline, and its grace limits all steps, also as a second cancel. */

@@ -417,11 +417,9 @@ export class RunDelivery {
     const turns = this.#turns;
     const due = this.#mayStart ? this.#due() : [];
     const { caller } = this.#host.keeper;
-    if (
-      !caller.supports("onExhausted") &&
-      due.some((call) => "failsRun" in call && call.failsRun)
-    ) {
-      this.#replay.overrule(notSupported("onExhausted", 'onExhausted "fail"'));
+    // Below that level, a retry would neither resume an exhausted child nor keep a task's key.
+    if (!caller.supports("exactRetry") && due.some((call) => "failsRun" in call && call.failsRun)) {
+      this.#replay.overrule(notSupported("exactRetry", 'onExhausted "fail"'));
       return true;
     }
     for (const call of due) if (this.#mustAnnounce(call)) await this.#announce(call);
