@@ -139,6 +139,17 @@ for (const [what, isReported, code] of [
     true,
     (ctx) => ctx.task("pay", "q", "x", { undo }).catch(() => ctx.rollback()),
   ],
+  [
+    "the scope around a caught one loses a race",
+    true,
+    (ctx) =>
+      ctx.scope("race", (race) =>
+        Promise.race([
+          race.sleep("1s"),
+          race.scope("s", (inner) => pay(inner, lost).catch(() => inner.waitFor("go"))),
+        ]),
+      ),
+  ],
   ["the step was declined", false, (ctx) => pay(ctx, declined).catch(() => ctx.rollback())],
   ["the step has undoUnfinished", false, (ctx) => pay(ctx, lost, { undoUnfinished: true })],
   ["the step has no undo", false, (ctx) => pay(ctx, lost, { undo: undefined })],
