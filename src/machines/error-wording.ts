@@ -232,7 +232,7 @@ const refusals = {
   rewindBeyondLimit: {
     code: "SESSIONTOOLONG",
     text: (workflow: string, id: string, count: number, bytes: number, maxBytes: number) =>
-      `${runText({ workflow, id })} cannot go back: its history would have ${count} records of ${bytes} bytes; ${maxBytes === 0 ? `no maxBytes allows that, so use a plain retry, ${orCancel}` : `the limits are ${recordsLimit(maxBytes)} and ${maxBytes}; deploy a higher maxBytes first`}`,
+      `${runText({ workflow, id })} cannot go back: its history would have ${count} records of ${bytes} bytes; ${maxBytes === 0 ? "no maxBytes allows that; a cancel ends the run, and undoes its finished steps" : `the limits are ${recordsLimit(maxBytes)} and ${maxBytes}; deploy a higher maxBytes first`}`,
   },
   rewindItems: {
     code: "SESSIONTOOLONG",
@@ -252,7 +252,7 @@ interface Listed {
   readonly count: number;
 }
 
-function listText({ names, count }: Listed): string {
+export function listText({ names, count }: Listed): string {
   const text = names.map((name) => JSON.stringify(name)).join(", ");
   return count > names.length ? `${text} and ${count - names.length} more` : text;
 }

@@ -1,6 +1,7 @@
 /** Says what the unfinished runs of a database wait for, when `clock.until` gives up. */
 import { isFinished, type RunStep, runStates } from "../../protocol/verbs/workflow-fields.ts";
 import type { ResponseOf } from "../../protocol/verbs/requests.ts";
+import { isAwaited, obstacleTexts } from "../../protocol/nested-steps.ts";
 import { runText } from "../../protocol/workflow-names.ts";
 import type { Caller } from "../caller.ts";
 
@@ -28,12 +29,12 @@ export async function describeWaits(caller: Caller): Promise<string[]> {
 function stateText(run: ResponseOf<"workflow.get">): string {
   const { state, error, waitsFor, runningSteps = [], steps = [] } = run;
   if (error !== undefined) return `is ${state}: ${error.message}`;
-  if (waitsFor !== undefined) return `waits for its ${waitsFor}`;
+  if (waitsFor !== undefined) return `waits for ${obstacleTexts[waitsFor]}`;
   if (runningSteps.length > 0)
     return `is running ${runningSteps.map(({ type, name }) => `${type} "${name}"`).join(", ")}`;
   if (state === "running")
     return run.dueAtMs === undefined ? "is running a step" : "waits for a worker";
-  const waits = steps.filter((step) => step.state === "waiting" && step.type !== "scope");
+  const waits = steps.filter(isAwaited);
   return `waits for ${waits.map(waitText).join(", ") || "its delay"}`;
 }
 

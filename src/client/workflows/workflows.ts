@@ -116,7 +116,7 @@ export interface DryRun {
   readonly calls: readonly RetriedCall[];
   /** The number of calls beyond the limit of that list. */
   readonly omitted: number;
-  /** Present if the code went on after a repeated failure, or the retry would cancel a late run. */
+  /** Present if the code has gone on after a failure that would be repeated, or if the run is past its timeout. */
   readonly warning?: string;
 }
 
@@ -280,14 +280,22 @@ export class Workflows<Types extends WorkflowTypes = WorkflowTypes> {
     options: WriteOptions & StartingOptions<Types["input"]["in"]>,
   ): Promise<Signalled>;
   /**
+   * Sends a signal to one item of a map. Its name begins with the map's name and the item's key.
+   * @example await orders.signal("order-7", "pack/pear/approved", { by: "ann" });
+   */
+  signal<Name extends keyof Types["signals"] & string>(
+    id: string,
+    name: `${string}/${string}/${Name}`,
+    ...value: ValueArguments<Types["signals"][Name]["in"], WriteOptions>
+  ): Promise<void>;
+  /**
    * Sends a signal, which is kept until the run waits for it. Its default value is `true`. Rejects
-   * with RUNSTATE if the run has finished. To reach one item of a map, put the map's name and the
-   * item's key in front, as in `sign/bob/signed`.
+   * with RUNSTATE if the run has finished.
    * @example await orders.signal("order-7", "approved", { by: "ann" });
    */
   signal<Name extends keyof Types["signals"] & string>(
     id: string,
-    name: Name | `${string}/${string}/${Name}`,
+    name: Name,
     ...value: ValueArguments<Types["signals"][Name]["in"], WriteOptions>
   ): Promise<void>;
   async signal(
@@ -467,7 +475,9 @@ export class Workflows<Types extends WorkflowTypes = WorkflowTypes> {
    * Repeats the failed calls of a failed run with fresh attempts, or retries a blocked run now. With
    * `only` or `from`, the run may also be waiting. Rejects with RUNSTATE in other states, or if a
    * retry cannot help; the message then names the choices.
-   * @example for (const { id } of await orders.list({ state: "failed" })) await orders.retry(id);
+   * @example
+   * const { state } = await orders.get("order-7");
+   * if (state === "failed") await orders.retry("order-7");
    */
   retry(id: string, options?: RetryOptions): Promise<void>;
   async retry(id: string, options?: RetryOptions): Promise<DryRun | void> {

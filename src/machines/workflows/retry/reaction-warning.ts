@@ -3,14 +3,14 @@
  * describes a plan, and is never used while an operation is applied.
  */
 import { runText } from "../../../protocol/workflow-names.ts";
+import { listText } from "../../error-wording.ts";
 import type { RunRow } from "../run-row.ts";
 import { type RunTables, nameOf } from "../run-tables.ts";
 import { type GraphCall, lowest } from "./call-graph.ts";
 import { RunCallStates } from "./call-states.ts";
+import { listedCount } from "./retry-check.ts";
 import { type RetryPlan, hasEffect } from "./retry-plan.ts";
 
-/** How many calls each list of the warning has. */
-const listedCount = 8;
 const risk = "if one has made up for the failure, the work is done twice";
 
 /** About the run's own code. A plain retry is refused if that has reacted. */
@@ -22,7 +22,7 @@ export function reactionWarning(states: RunCallStates, plan: RetryPlan): string 
   if (later.length === 0) return undefined;
   const work = failed.some(hasEffect) ? failed.filter(hasEffect) : failed;
   const kept = plan.mode === "only" ? ", and they do not run again, even with other values" : "";
-  return `after the failure of ${listText(states, work)}, the code has gone on with ${listText(states, later)}; the retry does not undo those calls${kept}; ${risk}`;
+  return `after the failure of ${callsText(states, work)}, the code has gone on with ${callsText(states, later)}; the retry does not undo those calls${kept}; ${risk}`;
 }
 
 /** About the code of the ancestors that have received the failure of this child. */
@@ -37,7 +37,7 @@ export function parentWarning(tables: RunTables, failed: RunRow): string | undef
       return `${subject} with calls that are no longer known; ${risk}`;
     if (call.latest?.event !== "error") return undefined;
     const later = callsAfter(states, [call], states.graph.calls);
-    if (later.length > 0) return `${subject} with ${listText(states, later)}; ${risk}`;
+    if (later.length > 0) return `${subject} with ${callsText(states, later)}; ${risk}`;
     child = parent;
   }
   return undefined;
@@ -63,8 +63,7 @@ function callsAfter(
   });
 }
 
-function listText({ graph }: RunCallStates, calls: readonly GraphCall[]): string {
-  const names = calls.slice(0, listedCount).map((call) => JSON.stringify(graph.labelOf(call)));
-  const restCount = calls.length - names.length;
-  return `${names.join(", ")}${restCount > 0 ? ` and ${restCount} more` : ""}`;
+function callsText({ graph }: RunCallStates, calls: readonly GraphCall[]): string {
+  const names = calls.slice(0, listedCount).map((call) => graph.labelOf(call));
+  return listText({ names, count: calls.length });
 }

@@ -38,8 +38,8 @@ export type NamingRetry =
 /** The plain retries that a request has planned, by the numbers of their runs. */
 type PlainPlans = Map<number, { states: RunCallStates; repeated: readonly GraphCall[] }>;
 
-/** How many calls a refusal lists. */
-const listedCount = 8;
+/** How many calls a refusal or a warning lists. */
+export const listedCount = 8;
 
 export function refusalOfPlainRetry(
   tables: RunTables,

@@ -273,3 +273,13 @@ test("a cancel during a rollback names the set-aside call that it cannot undo", 
   assert.deepEqual(w.ran, ["undo first", "undo b"]);
   assert.match(error?.message ?? "", /not undone: step "c" .*undo them yourself$/);
 });
+
+test("a signal whose own name has slashes keeps its type and its schema", async () => {
+  const definition = workflow("w", { signals: { "a/b/c": z.number(), c: z.string() } });
+  await using w = await workshop(definition);
+  const runs = w.db.workflows(definition);
+  runs.work((ctx) => ctx.waitFor("a/b/c"));
+  await w.start();
+  await runs.signal("r", "a/b/c", 1);
+  assert.equal((await w.after()).result, 1);
+});
