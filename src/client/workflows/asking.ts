@@ -16,7 +16,7 @@ import { checkRequestId } from "../request-ids.ts";
 import { factsOf } from "../span-attributes.ts";
 import { inClientSpan } from "../traced-caller.ts";
 import { parsed, runRequest, type WorkflowDefinition } from "./definition.ts";
-import { thrownError } from "./runner/recorded-error.ts";
+import { thrownError } from "./runner/calls/recorded-error.ts";
 
 /** Options of `ask`. */
 export interface AskOptions extends CallLimits {

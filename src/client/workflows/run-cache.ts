@@ -7,7 +7,7 @@ import { limits } from "../../base/limits.ts";
 import { heapLimitBytes } from "../../base/machine-memory.ts";
 import { shown } from "../../base/shown-value.ts";
 import { type Clock, type Timer, checkAfter } from "../../base/time/clock.ts";
-import type { RunMemory } from "./runner/run-memory.ts";
+import type { RunMemory } from "./runner/delivery/run-memory.ts";
 
 export interface CacheOptions {
   readonly cacheRuns?: number;

@@ -18,12 +18,12 @@ import { isSuspect, SessionPool } from "../sessions/session-pool.ts";
 import { processing } from "../traced-caller.ts";
 import { defineWhereAvailable } from "./define.ts";
 import { CacheBudget, RunCache } from "./run-cache.ts";
-import { RunDelivery } from "./runner/delivery.ts";
-import type { DeliveryHost } from "./runner/delivery-end.ts";
-import { recall } from "./runner/delivery-start.ts";
-import { renamedFailure } from "./runner/renamed-failures.ts";
-import { Replay } from "./runner/replay.ts";
-import { SharedOutput } from "./runner/shared-output.ts";
+import { RunDelivery } from "./runner/delivery/delivery.ts";
+import type { DeliveryHost } from "./runner/delivery/delivery-end.ts";
+import { recall } from "./runner/delivery/delivery-start.ts";
+import { renamedFailure } from "./runner/retry/renamed-calls.ts";
+import { Replay } from "./runner/replay/replay.ts";
+import { SharedOutput } from "./runner/work/shared-output.ts";
 
 /** The run, and the step if it was one, that an error belongs to. */
 export interface FailingRun {

@@ -5,7 +5,7 @@ import { operationCodes } from "../operation.ts";
 import { replyAddressOf } from "../reply-address.ts";
 import { CallGraph, type GraphCall } from "./retry/call-graph.ts";
 import { recordedEvents } from "./recorded-events.ts";
-import { RecordedCalls } from "./retry/rewind-plan.ts";
+import { RecordedCalls } from "./retry/level-3-plan.ts";
 import type { RunName } from "./run-errors.ts";
 import { type RunRow, slotOfRun } from "./run-row.ts";
 import { type RunTables, findRun, hasFeature, sessionOf } from "./run-tables.ts";

@@ -1,8 +1,11 @@
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import { limits } from "../../../src/base/limits.ts";
-import { recordedError, thrownError } from "../../../src/client/workflows/runner/recorded-error.ts";
-import { needsRules3 } from "../../../src/client/workflows/runner/rules.ts";
+import {
+  recordedError,
+  thrownError,
+} from "../../../src/client/workflows/runner/calls/recorded-error.ts";
+import { needsRules3 } from "../../../src/client/workflows/runner/history/rules.ts";
 import { Cancelled, FatalError, RetryLater, TimeoutError, TrubaError } from "../../../src/index.ts";
 import { hanging, workshop } from "./workshop.ts";
 

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SeededRandom } from "../../../src/base/seeded-random.ts";
-import { Replay } from "../../../src/client/workflows/runner/replay.ts";
+import { Replay } from "../../../src/client/workflows/runner/replay/replay.ts";
 import { workflow, type WorkflowFunction } from "../../../src/index.ts";
 
 const code: WorkflowFunction = async (ctx) => {

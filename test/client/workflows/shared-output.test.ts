@@ -7,7 +7,7 @@ import type { Caller } from "../../../src/client/caller.ts";
 import {
   type EmittingRun,
   SharedOutput,
-} from "../../../src/client/workflows/runner/shared-output.ts";
+} from "../../../src/client/workflows/runner/work/shared-output.ts";
 
 /** No write is ever answered. */
 function stalledOutput() {

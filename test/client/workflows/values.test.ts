@@ -6,7 +6,7 @@ import { WorkflowValue } from "../../../src/client/workflows/definition.ts";
 import {
   acceptedOutput,
   changeBySchema,
-} from "../../../src/client/workflows/runner/schema-change.ts";
+} from "../../../src/client/workflows/runner/calls/schema-change.ts";
 import { workflow, type WorkflowFunction } from "../../../src/index.ts";
 import { hanging, workshop } from "./workshop.ts";
 

@@ -10,7 +10,7 @@ import type { GraphCall } from "./call-graph.ts";
 import { RunCallStates } from "./call-states.ts";
 import { type NamingRetry, checkedPlan, namedCall, refusalByState } from "./retry-check.ts";
 import { type RetryPlan, placesOfPlan, planFrom } from "./retry-plan.ts";
-import { RecordedCalls, type RewindPlan } from "./rewind-plan.ts";
+import { RecordedCalls, type RewindPlan } from "./level-3-plan.ts";
 import { childOf, eventsOf } from "../run-calls.ts";
 import { type NewSignal, dataBytes } from "../run-notes.ts";
 import type { RunRow } from "../run-row.ts";

@@ -11,7 +11,7 @@ import type { VirtualClock } from "../../../../src/base/time/virtual-clock.ts";
 import type { Channel } from "../../../../src/protocol/channel.ts";
 import { Truba } from "../../../../src/client/truba.ts";
 import type { StepContext, WorkflowContext } from "../../../../src/client/workflows/context.ts";
-import { Replay } from "../../../../src/client/workflows/runner/replay.ts";
+import { Replay } from "../../../../src/client/workflows/runner/replay/replay.ts";
 import { FatalError, json, queue, TrubaError, workflow } from "../../../../src/index.ts";
 import type { Node } from "../../../../src/node/node.ts";
 import type { AnyRequest, DeliveredSession } from "../../../../src/protocol/verbs/requests.ts";

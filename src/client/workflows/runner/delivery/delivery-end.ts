@@ -1,0 +1,372 @@
+/** The ways in which a delivery ends: the run waits, finishes, fails, or is blocked. */
+import { assert, must } from "../../../../base/assert.ts";
+import { TrubaError } from "../../../../base/errors.ts";
+import { limits } from "../../../../base/limits.ts";
+import { present } from "../../../../base/present.ts";
+import { graceOf } from "../../../../protocol/graces.ts";
+import { reasonOf } from "../../../../protocol/reason.ts";
+import { HistoryOrder } from "../../../../protocol/history-order.ts";
+import {
+  type CallName,
+  decodeHistory,
+  firstRecord,
+  type HistoryEvent,
+  type StoredRunError,
+  skippedPlaces,
+} from "../../../../protocol/workflow-history.ts";
+import { runText } from "../../../../protocol/workflow-names.ts";
+import type { WorkflowSettings } from "../../../../protocol/results/workflow-results.ts";
+import { isOpenRun } from "../../../../protocol/verbs/workflow-fields.ts";
+import type { Abortable, Attempt } from "../../../attempt.ts";
+import { refusalOf } from "../../../group.ts";
+import type { HeldSession } from "../../../sessions/held-session.ts";
+import type { SessionKeeper } from "../../../sessions/session-keeper.ts";
+import { Unstored } from "../../../sessions/next-operation.ts";
+import { isStopped } from "../replay/answers.ts";
+import { callText } from "../calls/asks.ts";
+import type { WorkflowFunction } from "../../context.ts";
+import type { WorkflowDefinition } from "../../definition.ts";
+import type { HistoryWriter } from "../history/history-writer.ts";
+import { withLeftovers } from "./leftovers.ts";
+import { isOwnFatalError, recordedError } from "../calls/recorded-error.ts";
+import { awaitOutsideStep, Blocked, type End, NewerRun, type Replay } from "../replay/replay.ts";
+import type { RunCache } from "../../run-cache.ts";
+import type { RunKeys } from "../calls/run-keys.ts";
+import { keptWithUndo, setAsideIn } from "../retry/set-aside.ts";
+import type { SharedOutput } from "../work/shared-output.ts";
+import { cancelRun, graceFields } from "../stops/stops.ts";
+import { givenUpError, stopTask } from "../calls/tasks.ts";
+import type { TurnEnd, Turns } from "../history/turns.ts";
+import { checkValueSize } from "../../value-size.ts";
+
+/** The worker, as a delivery sees it. */
+export interface DeliveryHost {
+  readonly keeper: SessionKeeper;
+  readonly definition: WorkflowDefinition;
+  readonly code: WorkflowFunction;
+  readonly settings: WorkflowSettings;
+  readonly sharedOutput: SharedOutput;
+  readonly cache: RunCache;
+  /** False once the worker stops: no further step starts. */
+  isTaking(): boolean;
+  isClosed(): boolean;
+  readonly attempt: (holders: readonly Abortable[], timeoutMs: number | undefined) => Attempt;
+  /** The delay of a run that is blocked for the n-th time in a row. */
+  blockedDelayMs(times: number): number;
+  report(error: unknown, id: string, call?: CallName): void;
+  reportUnconfirmed(error: unknown, id: string): void;
+  warnRarely(topic: string, text: string, pauseMs?: number): void;
+}
+
+interface EndParts {
+  readonly host: DeliveryHost;
+  readonly held: HeldSession;
+  readonly id: string;
+  /** How often the run was blocked in a row before this delivery. */
+  readonly blockedCount: number;
+  readonly replay: Replay;
+  readonly turns: Turns;
+  readonly keys: RunKeys;
+  readonly history: HistoryWriter;
+}
+
+/** Methods that return false have not ended the delivery: there is something new to process. */
+export class DeliveryEnd {
+  readonly #parts: EndParts;
+
+  constructor(parts: EndParts) {
+    this.#parts = parts;
+  }
+
+  async wait(deadlineMs: number): Promise<boolean> {
+    const { host, held, replay, turns } = this.#parts;
+    const { end } = replay;
+    // A date may be arbitrarily far away; a run that wakes early just waits again.
+    const untilMs = deadlineMs < turns.nowMs + limits.delayMaxMs ? deadlineMs : undefined;
+    if (!(await turns.leave({ next: "waiting", ...present({ untilMs }) }))) return false;
+    // The code may have seemed to wait for a call while it awaited something else.
+    const fail = lateFailure(host, held.session, replay);
+    if (replay.end !== end) await fail();
+    return true;
+  }
+
+  /** `isFruitlessRetry` means that the run has done nothing since its last failure. */
+  async finish(end: End, isFruitlessRetry: boolean): Promise<boolean> {
+    const { host, replay, turns } = this.#parts;
+    const { next } = end;
+    if (next === "failed") return this.#fail(end, isFruitlessRetry);
+    if (next === "cancelled") return this.#cancelled();
+    let data: string | undefined;
+    try {
+      data = await end.encoded;
+      if (next === "done") checkValueSize(data, "the result of the run");
+      else this.#parts.history.space.checkRestart(data);
+    } catch (error) {
+      replay.overrule(error);
+      return false;
+    }
+    if (
+      next === "restart" &&
+      data !== undefined &&
+      Buffer.byteLength(data) > limits.runValueMaxBytes
+    ) {
+      // The last results must not wait for that many writes.
+      if (turns.hasUnwritten) return turns.flush().then(() => false);
+      await this.#carry(data);
+      data = undefined;
+    }
+    const version = next === "restart" ? host.settings.version : undefined;
+    if (!(await turns.leave({ next, ...present({ data, version }), ...this.#handled() })))
+      return false;
+    // The node still counts signals if it has kept them, to restart the run for one of them.
+    if (next === "done" && turns.seen === 0) this.#warnOfDroppedSignals();
+    if (next === "restart") this.#warnOfDroppedUndos();
+    this.#reportAbandoned();
+    this.#reportOwedUndos();
+    return true;
+  }
+
+  /** Releases or fails the run after an error that did not come from the workflow code. */
+  async giveUp(error: unknown): Promise<void> {
+    const { host, held, id, turns } = this.#parts;
+    const { keeper } = host;
+    const cause = error instanceof Unstored ? error.cause : error;
+    const wasRemoved = (held.lostBy as TrubaError | undefined)?.code === "NOSESSION";
+    if (!wasRemoved && !(error instanceof NewerRun)) host.report(cause, id);
+    if (held.fate !== "held") return;
+    if (error instanceof Blocked) return this.#block(error);
+    // A retry would run the step again, only to have the same write rejected.
+    if (isPermanent(error)) return turns.failAfterRefusal(errorJson(cause));
+    await keeper.release(held, host.isTaking() ? limits.clientRetryMaxMs : 0);
+    keeper.lose(held, cause as Error);
+  }
+
+  /** Sends the input of a restart that is too large for its turn. */
+  async #carry(input: string): Promise<void> {
+    const { host, held, turns } = this.#parts;
+    const record = Buffer.from(firstRecord(input));
+    const partBytes = limits.valueMaxBytes;
+    for (let index = 0; index * partBytes < record.length; index++) {
+      const data = record.subarray(index * partBytes, (index + 1) * partBytes);
+      const request = { session: held.session, epoch: held.epoch, index, data };
+      await turns.persistently((fullWait) =>
+        host.keeper.caller.call("workflow.carry", request, { fullWait }),
+      );
+    }
+  }
+
+  async #cancelled(): Promise<boolean> {
+    const { host, id, replay, turns } = this.#parts;
+    assert(replay.undos.stack.length === 0, "a run is cancelled with an undo left");
+    const message = this.#withLeftovers("its stop is incomplete", "manual");
+    const hasError = message !== undefined && host.keeper.caller.supports("runRules3");
+    const data = hasError ? JSON.stringify({ name: "Cancelled", message }) : undefined;
+    const hasLeft = await turns.leave({ next: "cancelled", ...present({ data }) });
+    // A signal may replace the run before anybody has read its error.
+    if (hasLeft && message !== undefined)
+      host.report(new Error(`the run was cancelled, and ${message}`), id);
+    return hasLeft;
+  }
+
+  #withLeftovers(message: string, request: "retry" | "cancel" | "manual"): string | undefined {
+    const { replay, turns } = this.#parts;
+    if (!replay.scopes.isUsed) return undefined;
+    return withLeftovers(message, replay, turns.ends.values(), request);
+  }
+
+  async #fail({ value: error, isAbrupt }: End, isFruitlessRetry: boolean): Promise<boolean> {
+    const { host, id, replay, turns, history } = this.#parts;
+    const skips = await replay.retrySkips(turns.records);
+    // Any other error may come from the worker's surroundings, so it gets one retry.
+    const isDeliberate = !isAbrupt && (replay.failures.hasAny || isOwnFatalError(error));
+    const isFutile =
+      skips?.length === 0 && !replay.isExhausted && (isDeliberate || isFruitlessRetry);
+    const needsNewCode = (isFutile && host.keeper.caller.supports("retryCheck")) || undefined;
+    const origin = replay.failures.of(error)?.call;
+    const child = origin?.begun?.child;
+    const namesCall = replay.failures.hasSeveral() && host.keeper.caller.supports("exactRetry");
+    const call = namesCall ? origin?.key : undefined;
+    const resumes = replay.isExhausted || (skips !== undefined && origin?.type === "undo");
+    const request = resumes || replay.calls.root.isEnding ? "retry" : "cancel";
+    const message = this.#withLeftovers(reasonOf(error), request);
+    const skipped = replay.usage.maps ? skips?.map((at) => must(replay.order.events[at])) : [];
+    const repeatsItems =
+      (skipped?.some(isFailedWork) && !skipped.some((event) => "child" in event)) || undefined;
+    const data = errorJson(error, present({ message, needsNewCode, repeatsItems, child, call }));
+    const end: TurnEnd = { next: "failed", data, final: skips === undefined, ...this.#handled() };
+    const last =
+      skips === undefined || isFutile ? undefined : history.entryOfRun({ event: "failed", skips });
+    const hasLeft = await turns.leave(end, last);
+    if (hasLeft) host.report(error, id);
+    return hasLeft;
+  }
+
+  async #block(error: Blocked): Promise<void> {
+    const { host, turns, replay, blockedCount } = this.#parts;
+    if (turns.cancelRequest !== undefined && replay.calls.place >= 0) {
+      const obstacle = await this.#skipToCancel();
+      if (obstacle === undefined) return;
+      error.message += `; the cancel waits ${obstacle}`;
+    }
+    const maxDelayMs = error instanceof NewerRun ? limits.runVersionDelayMaxMs : Infinity;
+    const untilMs = turns.nowMs + Math.min(host.blockedDelayMs(blockedCount + 1), maxDelayMs);
+    await turns.leave({ next: "blocked", data: errorJson(error), untilMs });
+  }
+
+  /**
+   * Skips the events that the code does not match, so that the next delivery can cancel the run.
+   * Returns what prevents that, if anything does.
+   */
+  async #skipToCancel(): Promise<string | undefined> {
+    const { host, turns, replay, history } = this.#parts;
+    const { events } = decodeHistory(turns.records);
+    const { applied, kept } = new HistoryOrder(events);
+    const order = [...applied.keys()];
+    const mismatch = order.indexOf(replay.calls.place);
+    const skips = [...(mismatch < 0 ? [] : order.slice(mismatch)), ...kept.keys()];
+    // The steps that the run has gone back past are never undone.
+    const rewound = skippedPlaces(events.filter(({ event }) => event === "rewind"));
+    const wasRetried = (place: number): boolean =>
+      place >= replay.calls.place && !applied.has(place) && !rewound.has(place);
+    const unmatched = [...skips, ...[...events.keys()].filter(wasRetried)].map((place) =>
+      must(events[place]),
+    );
+    const needsCode = unmatched.some(mayNeedUndo);
+    // Below feature level 4, a stop would lose the result that the undo needs.
+    const mayStop = !needsCode || host.keeper.caller.supports("taskStops");
+    const running = mayStop ? await this.#stopTasks(unmatched) : undefined;
+    if (needsCode) return "for code that can undo its steps; remove deletes the run without them";
+    const children = unmatched.flatMap((event) => (event.event === "begun" && event.child) || []);
+    const grace = graceFields(host.keeper.caller, turns.cancelGraces);
+    const states = await Promise.all(
+      children.map((child) => cancelRun(host.keeper.caller, { ...child, ...grace })),
+    );
+    if (states.some((state) => state !== undefined && isOpenRun(state))) return "for its children";
+    if (running !== undefined) return `for the handler of ${callText(running)}`;
+    const failed = children[states.indexOf("failed")];
+    if (failed !== undefined) return `for a retry of ${runText(failed)}, whose undo has failed`;
+    this.#reportGivenUp(unmatched);
+    await turns.leave({ next: "release" }, history.entryOfRun({ event: "failed", skips }));
+    return undefined;
+  }
+
+  /** Returns a task whose handler is still running, if there is one. */
+  async #stopTasks(events: readonly HistoryEvent[]): Promise<CallName | undefined> {
+    const { host, turns, keys } = this.#parts;
+    const stops = events.map(async (event) => {
+      // A further stop of an ended task would send another reply, which would wake the run.
+      if (event.event !== "begun" || !event.task || turns.ends.has(event.task.call))
+        return undefined;
+      const graceMs = graceOf(event.graceMs, turns.cancelGraces);
+      return (await stopTask(host.keeper.caller, keys, event.task, graceMs)) ? event : undefined;
+    });
+    return (await Promise.all(stops)).find(Boolean);
+  }
+
+  #reportGivenUp(events: readonly HistoryEvent[]): void {
+    const { host, id, turns } = this.#parts;
+    for (const event of events) {
+      if (event.event !== "begun" || event.task === undefined) continue;
+      const error = givenUpError(event, turns.ends.get(event.task.call));
+      if (error !== undefined) host.report(error, id, event);
+    }
+  }
+
+  #handled(): Pick<TurnEnd, "handled"> | undefined {
+    const { host, replay } = this.#parts;
+    const children = [...replay.calls.failedChildren].flatMap(
+      ({ isAwaited, begun }) => (isAwaited && begun?.child) || [],
+    );
+    return children.length > 0 && host.keeper.caller.supports("handledChildren")
+      ? { handled: children }
+      : undefined;
+  }
+
+  /** The code has caught the error of an undo, or a retry has set calls aside. The run has no error. */
+  #reportOwedUndos(): void {
+    const { host, id, replay, turns } = this.#parts;
+    const isIncomplete = replay.scopes.isUsed && replay.undos.owed.length > 0;
+    if (!isIncomplete && setAsideIn(replay, true).length === 0) return;
+    const cause = isIncomplete ? "has gone on after an incomplete stop" : "has ended after a retry";
+    host.report(
+      new Error(withLeftovers(`the run ${cause}`, replay, turns.ends.values(), "manual")),
+      id,
+    );
+  }
+
+  #reportAbandoned(): void {
+    const { host, id, replay } = this.#parts;
+    for (const { name, scope } of replay.answers.taken.values()) {
+      if (isStopped(scope)) continue;
+      const text = `the code has returned or restarted while it was answering "${name}", so that caller gets no answer; await ctx.answer first, and pass it several names or a timeout instead of racing it`;
+      return host.report(new Error(text), id);
+    }
+  }
+
+  #warnOfDroppedUndos(): void {
+    const { host, id, replay } = this.#parts;
+    const { undos, calls, order } = replay;
+    const setAside = keptWithUndo(order).at(-1);
+    const last = undos.stack.at(-1)?.of ?? [...calls.failedChildren].at(-1) ?? setAside;
+    if (last === undefined) return;
+    host.warnRarely(
+      "undos",
+      `${runText({ workflow: host.definition.name, id })} has restarted, so no cancel or rollback can undo ${callText(last)} or earlier calls; call ctx.rollback first, or pass what must be undone in the input of ctx.restart`,
+      Infinity,
+    );
+  }
+
+  #warnOfDroppedSignals(): void {
+    const { host, id, turns } = this.#parts;
+    const names = [...turns.signals].flatMap(({ type, name }) => (type === "signal" ? name : []));
+    if (names.length === 0) return;
+    host.warnRarely(
+      "signals",
+      `${runText({ workflow: host.definition.name, id })} has ended without consuming the signal ${JSON.stringify(names[0])}; a signal with the option start is never dropped`,
+    );
+  }
+}
+
+/**
+ * Makes a stray call fail the waiting run, and returns the function that does so. That never rejects,
+ * and does not keep the delivery in memory. Below feature level 3, it only reports the mistake.
+ */
+function lateFailure(host: DeliveryHost, session: string, replay: Replay): () => Promise<void> {
+  const { caller } = host.keeper;
+  const { id } = replay.parts;
+  const fail = async (): Promise<void> => {
+    const error = awaitOutsideStep();
+    replay.onStrayCall = replay.onStrayEnd = undefined;
+    host.report(error, id);
+    if (!caller.supports("lateFailure")) return;
+    await caller
+      .call("workflow.fail", { session, data: errorJson(error) })
+      .catch((cause: unknown) => host.report(cause, id));
+  };
+  replay.onStrayCall = replay.onStrayEnd = () => void fail();
+  return fail;
+}
+
+function isFailedWork(event: HistoryEvent): boolean {
+  return (
+    (event.event === "error" || "isLast" in event) &&
+    (event.type === "step" || event.type === "task")
+  );
+}
+
+/** Version 0.5.0 did not record whether a step has an undo. */
+function mayNeedUndo(event: HistoryEvent): boolean {
+  if (!("type" in event)) return event.event === "started" && event.lost === undefined;
+  if (event.type === "undo" || event.hasUndo) return true;
+  return event.rules === undefined && event.type === "step" && event.event === "done";
+}
+
+export function errorJson(error: unknown, facts?: Partial<StoredRunError>): string {
+  return JSON.stringify({ ...recordedError(error), ...facts });
+}
+
+/** Whether the node rejected a write because of its contents. */
+function isPermanent(error: unknown): boolean {
+  if (error instanceof Unstored) return true;
+  return error instanceof TrubaError && (refusalOf(error)?.index ?? 0) > 0;
+}

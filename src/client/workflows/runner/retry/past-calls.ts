@@ -1,0 +1,176 @@
+/**
+ * What the calls of a run have done in the world, by all its records, skipped or not. After a retry,
+ * this decides whether a call of a known name is still the same call.
+ */
+import { must } from "../../../../base/assert.ts";
+import {
+  type CallEvent,
+  type HistoryEvent,
+  callOfKey,
+  decodeEvent,
+  keyOfCall,
+} from "../../../../protocol/workflow-history.ts";
+import { textOf } from "../../../values.ts";
+import { GivenOutcomes } from "./given-outcomes.ts";
+
+type Rewind = Extract<HistoryEvent, { event: "rewind" }>;
+
+export interface PastCall {
+  /** The place of its last record, or of the note that has reused it. */
+  last: number;
+  cause?: number | undefined;
+  /** Its key may have had an effect, and no result is known. */
+  isUnsettled: boolean;
+  /** It was open without a record before a retry, so no dry run has listed it. */
+  isUnrecorded?: boolean;
+  /** A cancel has something to stop or undo for it. */
+  needsStop: boolean;
+  /** The place of its last outcome. */
+  endedAt?: number;
+  /** The same if that was an error, unless `from` has made the calls after it act anew. */
+  failedAt?: number | undefined;
+  /** When its key was last used: the place of that record, and the tick of the call's cause. */
+  used?: { readonly place: number; readonly tick: number };
+  /** The first retry that has kept its events, and its cause until then. */
+  kept?: { readonly place: number; readonly cause: number | undefined } | undefined;
+}
+
+export class PastCalls {
+  readonly byKey = new Map<string, PastCall>();
+  /** The keys of the calls that the last retry has named, until they have begun or ended. */
+  readonly named = new Set<string>();
+  /** The places of the events that skip others. */
+  readonly retries: number[] = [];
+  #rewind: Rewind | undefined;
+  #rewindPlace = -1;
+  /** For each place: the key of its call, and the cause of that call. */
+  readonly #origins: { readonly key: string; readonly cause?: number | undefined }[] = [];
+  readonly #given = new GivenOutcomes();
+
+  get hasGoneBack(): boolean {
+    return this.#rewind !== undefined;
+  }
+
+  /** The place of the last retry that has named calls, or -1. */
+  get rewindPlace(): number {
+    return this.#rewindPlace;
+  }
+
+  /** Whether the last retry that has named calls had `only`. */
+  get isOnly(): boolean {
+    return this.#rewind?.isOnly === true;
+  }
+
+  /** Reads the records that are new. It decodes them itself, since the code may change its values. */
+  follow(records: readonly Uint8Array[], earlier: readonly HistoryEvent[]): void {
+    for (let place; (place = this.#origins.length) + 1 < records.length;) {
+      const event = decodeEvent(textOf(must(records[place + 1])), earlier);
+      if ("type" in event) this.#addOfCall(event, place);
+      else this.#addOfRun(event, place);
+    }
+  }
+
+  /** Whether a call with this cause follows another result than it did when its key was last used. */
+  followsChange({ used }: PastCall, cause: number): boolean {
+    return (
+      used !== undefined &&
+      this.#given.hasChanged({ earlier: used.tick, now: this.#given.tickOf(cause) })
+    );
+  }
+
+  /** Whether two causes are outcomes of different calls. An unknown cause differs from none. */
+  areApart(first: number | undefined, second: number | undefined): boolean {
+    const seen = new Set<number>();
+    for (
+      let [a, b] = [first, second];
+      a !== undefined && b !== undefined && a !== b && !seen.has(a);
+    ) {
+      const [ofA, ofB] = [this.#origins[a], this.#origins[b]];
+      if (ofA === undefined || ofA.key !== ofB?.key) return true;
+      // Calls of one name are the same only if their own causes are.
+      if (!this.sharesName(ofA.key)) return false;
+      seen.add(a);
+      [a, b] = [ofA.cause, ofB.cause];
+    }
+    return false;
+  }
+
+  sharesName(key: string): boolean {
+    const call = callOfKey(key);
+    return call.occurrence > 1 || this.byKey.has(keyOfCall({ ...call, occurrence: 2 }));
+  }
+
+  #addOfCall(event: CallEvent, place: number): void {
+    const key = keyOfCall(event);
+    const call = this.#use(key, place, event.cause);
+    call.isUnsettled = event.event !== "done";
+    call.isUnrecorded = false;
+    call.needsStop ||= event.hasUndo === true || event.type === "child" || event.type === "task";
+    this.#origins.push({ key, cause: call.cause });
+    if (event.event !== "attempt") this.named.delete(key);
+    const hasEnded = event.event === "done" || event.event === "timeout" || event.event === "error";
+    if (hasEnded) call.failedAt = event.event === "error" ? place : undefined;
+    if (!hasEnded || event.type === "scope" || event.type === "undo")
+      return this.#given.give(place);
+    const text = event.event === "done" ? JSON.stringify([event.signal, event.value]) : event.event;
+    this.#given.give(place, { key, result: event.event === "error" ? undefined : text });
+    call.endedAt = place;
+  }
+
+  #addOfRun(event: Exclude<HistoryEvent, CallEvent>, place: number): void {
+    this.#origins.push({ key: `${event.event}:${"scope" in event ? event.scope : ""}` });
+    if (event.event === "started") this.#use(event.call, place, undefined).needsStop = true;
+    else if (event.event === "unrecorded")
+      for (const [key, cause] of Object.entries(event.causes)) {
+        const isListed = this.byKey.get(key)?.isUnsettled === true;
+        this.#use(key, place, cause).isUnrecorded ||= !isListed;
+      }
+    else if (event.event === "reuse")
+      for (const [index, at] of event.places.entries()) {
+        this.#touch(must(this.#origins[at]).key, place).cause = event.causes[index];
+        this.#given.give(at);
+      }
+    else if (event.event === "adopt") for (const key of event.calls) this.#touch(key, place);
+    else if (event.event === "rewind") this.#addRewind(event, place);
+    else if (event.event === "failed") {
+      this.retries.push(place);
+      this.named.clear();
+    }
+    this.#given.give(place);
+    if (event.event === "renew" || event.event === "rewind")
+      for (const key of event.renews)
+        Object.assign(this.byKey.get(key) ?? {}, { isUnsettled: false, needsStop: false });
+  }
+
+  #addRewind(event: Rewind, place: number): void {
+    const callAt = (at: number) => this.byKey.get(this.#origins[at]?.key ?? "") ?? [];
+    const kept = new Set(event.keeps?.flatMap(callAt));
+    for (const call of event.skips.flatMap(callAt)) if (!kept.has(call)) call.kept = undefined;
+    for (const call of kept) call.kept ??= { place, cause: call.cause };
+    if (event.isOnly === undefined)
+      for (const call of this.byKey.values()) call.failedAt = undefined;
+    this.#given.takeBack(event.skips);
+    this.#rewind = event;
+    this.#rewindPlace = place;
+    this.retries.push(place);
+    this.named.clear();
+    for (const key of event.named ?? []) this.named.add(key);
+  }
+
+  /** The call may have acted. Without a `cause`, it may depend on all before its first such record. */
+  #use(key: string, place: number, cause: number | undefined): PastCall {
+    const call = this.#touch(key, place);
+    const known = cause === undefined && call.isUnsettled ? call.used?.tick : undefined;
+    call.used = { place, tick: known ?? this.#given.tickOf(cause ?? place - 1) };
+    call.cause = cause ?? call.cause;
+    call.isUnsettled = true;
+    return call;
+  }
+
+  #touch(key: string, place: number): PastCall {
+    const call = this.byKey.get(key) ?? { last: place, isUnsettled: false, needsStop: false };
+    this.byKey.set(key, call);
+    call.last = place;
+    return call;
+  }
+}
