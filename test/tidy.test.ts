@@ -88,6 +88,12 @@ const planted = [
     finds: ["2: floor", "3: floor", "4: floor"],
   },
   {
+    title: "a folder of the workflow runner imports only the folders before it",
+    path: "src/client/workflows/runner/history/a.ts",
+    text: `/** A. */\nexport * from "../replay/a.ts";\nexport * from "./b.ts";\nexport * from "../retry/c.ts";\nexport * from "../d.ts";\n`,
+    finds: ["4: floor", "5: floor"],
+  },
+  {
     title: "the client imports base, protocol, slots and patch only",
     path: "src/client/a.ts",
     text: `/** A. */\nimport { a } from "../protocol/a.ts";\nimport { b } from "../raft/b.ts";\nexport const c = [a, b];\n`,

@@ -335,6 +335,11 @@ export function skippedPlaces(history: readonly HistoryEvent[]): Set<number> {
   );
 }
 
+/** Whether the event is a retry that keeps events, which the code will receive again. */
+export function keepsCalls(event: HistoryEvent): boolean {
+  return event.event === "rewind" && (event.isOnly ?? (event.keeps ?? []).length > 0);
+}
+
 /** Throws TrubaError DATAVERSION for a history that this version cannot read. */
 export function decodeHistory(records: readonly Uint8Array[]): History {
   const others: HistoryEvent[] = [];

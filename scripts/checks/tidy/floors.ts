@@ -29,6 +29,20 @@ const floors: Readonly<Record<string, number>> = {
   cli: 9,
 };
 
+/** The folders of the workflow runner, lowest first. Each imports only those before it. */
+const runner = "src/client/workflows/runner/";
+const runnerFolders = [
+  "calls",
+  "scopes",
+  "maps",
+  "replay",
+  "history",
+  "work",
+  "stops",
+  "retry",
+  "delivery",
+];
+
 /** Folders that may import less than their floor allows. The client runs in browsers. */
 const narrow: Readonly<Record<string, readonly string[]>> = {
   client: ["base", "protocol", "slots", "patch"],
@@ -99,6 +113,7 @@ function refusal(from: string, to: string, isOnDemand: boolean): string | undefi
       return undefined;
     return `${from} may import floors 0 to ${nodeFloor}; src/${toFolder} is on floor ${toFloor}`;
   }
+  if (from.startsWith(runner) && to.startsWith(runner)) return refusalInRunner(from, to);
   if (fromFolder === toFolder) return undefined;
   if (toFolder === "bullmq") return "only src/bullmq.ts imports src/bullmq";
   if (toFolder === "client" && !libraryUsers.includes(fromFolder))
@@ -115,6 +130,17 @@ function refusal(from: string, to: string, isOnDemand: boolean): string | undefi
   return (
     `src/${fromFolder} (floor ${fromFloor}) must not import src/${toFolder} on ${how}; ` +
     `declare a port in src/${fromFolder}, or move the code to a lower floor`
+  );
+}
+
+function refusalInRunner(from: string, to: string): string | undefined {
+  const [fromFolder = ""] = from.slice(runner.length).split("/");
+  const [toFolder = ""] = to.slice(runner.length).split("/");
+  const allowed = runnerFolders.slice(0, runnerFolders.indexOf(fromFolder) + 1);
+  if (allowed.includes(toFolder)) return undefined;
+  return (
+    `runner/${fromFolder} must not import runner/${toFolder}, since the runner's folders have the ` +
+    `order ${runnerFolders.join(", ")}; declare a port, or move the code to an earlier folder`
   );
 }
 

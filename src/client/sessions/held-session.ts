@@ -33,8 +33,6 @@ export class HeldSession implements SessionHandle {
   /** The interval of automatic heartbeats; `undefined` = the owner calls `touch` itself. */
   readonly touchEveryMs: number | undefined;
   onSignal: ((signal: WaitingSignal) => void) | undefined;
-  /** For a workflow run: called when a signal is waiting at the node. */
-  onNudge: (() => void) | undefined;
   /**
    * Set while a handler runs the session: its writes then wait for a full node. Called at each
    * refusal, and may throw to give up.
@@ -56,6 +54,8 @@ export class HeldSession implements SessionHandle {
   #isAbandoned = false;
   readonly #signals: WaitingSignal[] = [];
   #controller: AbortController | undefined;
+  #nudgeListener: (() => void) | undefined;
+  #wasNudged = false;
 
   constructor(handle: SessionHandle & Traced, options: HoldOptions, nowMs: number) {
     this.session = handle.session;
@@ -111,6 +111,18 @@ export class HeldSession implements SessionHandle {
       if (this.#lostBy !== undefined) this.#controller.abort(this.#lostBy);
     }
     return this.#controller.signal;
+  }
+
+  /** For a workflow run: a signal may be waiting at the node. */
+  nudge(): void {
+    this.#wasNudged = true;
+    this.#nudgeListener?.();
+  }
+
+  /** Calls the listener at each {@link nudge}, and at once if there has already been one. */
+  watchNudges(listener: () => void): void {
+    this.#nudgeListener = listener;
+    if (this.#wasNudged) listener();
   }
 
   /**

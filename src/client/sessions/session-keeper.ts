@@ -201,7 +201,7 @@ export class SessionKeeper {
     for (const held of this.#held) {
       if (held.session !== notice.session || held.epoch !== notice.epoch) continue;
       if (notice.type === "signalled") held.signalled(notice.index, notice);
-      else if (notice.type === "nudged") held.onNudge?.();
+      else if (notice.type === "nudged") held.nudge();
       else this.lose(held, new TrubaError("NOSESSION", `session ${held.session} was removed`));
     }
   }
@@ -304,7 +304,7 @@ export class SessionKeeper {
         held.noteHeartbeat(channel.serverNowMs());
         held.answered(response);
         // The notices of the gap are lost. A run fetches its signals with its next turn.
-        held.onNudge?.();
+        held.nudge();
       },
       failed: (error) => {
         // The client's own last write may have ended the delivery. Its response reports any loss.

@@ -14,7 +14,7 @@ export interface CacheOptions {
   readonly cacheBytes?: number;
 }
 
-interface KeptRun {
+interface CachedRun {
   readonly session: string;
   readonly memory: RunMemory;
   readonly bytes: number;
@@ -23,7 +23,7 @@ interface KeptRun {
   /** Whether its delivery has stored it. The next delivery may overtake that response. */
   readonly isStored: Promise<boolean>;
   /** The runs of its worker. */
-  readonly among: Map<string, KeptRun>;
+  readonly among: Map<string, CachedRun>;
 }
 
 /** The bounds of one or more caches. It drops the runs that have waited longest. */
@@ -32,7 +32,7 @@ export class CacheBudget {
   readonly #maxCount: number;
   readonly #clock: Clock;
   /** Oldest first. */
-  readonly #runs = new Set<KeptRun>();
+  readonly #runs = new Set<CachedRun>();
   #bytes = 0;
   #timer: Timer | undefined;
 
@@ -47,14 +47,14 @@ export class CacheBudget {
     return this.#maxCount === 0 || this.maxBytes === 0;
   }
 
-  add(run: KeptRun): void {
+  add(run: CachedRun): void {
     run.among.set(run.session, run);
     this.#runs.add(run);
     this.#bytes += run.bytes;
     this.#trim();
   }
 
-  drop(run: KeptRun | undefined): void {
+  drop(run: CachedRun | undefined): void {
     if (run === undefined) return;
     run.among.delete(run.session);
     this.#runs.delete(run);
@@ -91,7 +91,7 @@ interface CacheParts {
 export class RunCache {
   readonly #parts: CacheParts;
   /** By session, since a later run may have the same id. */
-  readonly #runs = new Map<string, KeptRun>();
+  readonly #runs = new Map<string, CachedRun>();
   #isClosed = false;
 
   constructor(parts: CacheParts) {
@@ -99,16 +99,17 @@ export class RunCache {
   }
 
   /**
-   * A short history is not kept. Its replay is cheap, and shows in the first tests of a workflow
+   * A short history is not cached. Its replay is cheap, and shows in the first tests of a workflow
    * whether its code is deterministic.
    */
   offer(session: string, memory: RunMemory, stored: Promise<boolean>): void {
     const { budget, clock, onTooLarge } = this.#parts;
-    if (this.#isClosed || budget.isOff || memory.records.length <= limits.historyShortCount) return;
+    if (this.#isClosed || budget.isOff || memory.records.all.length <= limits.historyShortCount)
+      return;
     budget.drop(this.#runs.get(session));
     const bytes = memory.heapBytes;
     if (bytes > budget.maxBytes) return onTooLarge(memory);
-    memory.pack();
+    memory.records.pack();
     const untilMs = clock.monotonicMs() + limits.runCacheIdleMs;
     const isStored = stored.catch(() => false);
     budget.add({ session, memory, bytes, untilMs, isStored, among: this.#runs });

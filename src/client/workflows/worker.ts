@@ -14,14 +14,14 @@ import { type CallLimits, isDiskFull, isTriedAgain, limitNames } from "../caller
 import type { Running } from "../feed-reader.ts";
 import type { HeldSession } from "../sessions/held-session.ts";
 import { functionGiven, type NamesOf, optionsOf } from "../options.ts";
-import { isSuspect, SessionPool } from "../sessions/session-pool.ts";
+import { SessionPool } from "../sessions/session-pool.ts";
 import { processing } from "../traced-caller.ts";
 import { defineWhereAvailable } from "./define.ts";
 import { CacheBudget, RunCache } from "./run-cache.ts";
 import { RunDelivery } from "./runner/delivery/delivery.ts";
-import type { DeliveryHost } from "./runner/delivery/delivery-end.ts";
+import type { DeliveryHost } from "./runner/delivery/delivery-host.ts";
 import { recall } from "./runner/delivery/delivery-start.ts";
-import { renamedFailure } from "./runner/retry/renamed-calls.ts";
+import { checkKeptNames, renamedFailure } from "./runner/retry/renamed-calls.ts";
 import { Replay } from "./runner/replay/replay.ts";
 import { SharedOutput } from "./runner/work/shared-output.ts";
 
@@ -143,7 +143,7 @@ export class WorkflowWorker extends SessionPool<FailingRun> {
   }
 
   #drainIfSuspended(delivery: RunDelivery): void {
-    delivery.isDraining ||= this.isPaused || (this.yieldsToSuspect && !delivery.isIsolated);
+    if (this.isPaused || (this.yieldsToSuspect && !delivery.isIsolated)) delivery.drain();
   }
 
   protected override unsubscribe(): void {
@@ -216,16 +216,12 @@ export class WorkflowWorker extends SessionPool<FailingRun> {
     const { traceparent, run } = delivered;
     const work = { destination: definition.name, id: must(run).id, traceparent };
     return processing(keeper.caller, work, async () => {
-      let wasNudged = false;
-      held.onNudge = () => (wasNudged = true);
       const { channel } = keeper.caller;
       // A node that was still catching up has reported too low a level, which could fail the run.
       if (channel.level !== maxLevel && channel.isNodeReady === false) await channel.askTime?.();
       const memory = await recall(this.#host, held, delivered);
       if (memory === undefined) return;
       const delivery = new RunDelivery(this.#host, held, delivered, memory);
-      if (wasNudged) held.onNudge();
-      delivery.isIsolated = isSuspect(delivered);
       this.#drainIfSuspended(delivery);
       this.#deliveries.add(delivery);
       await delivery.run();
@@ -286,7 +282,7 @@ async function reasonToBlock(
       checksSchemas: true,
     });
     await replay.run(records);
-    await replay.checkKeptNames();
+    await checkKeptNames(replay);
     return renamedFailure(replay);
   } catch (error) {
     return errorText(error);

@@ -22,13 +22,13 @@ export function hasInput<Call extends Pick<Ask, "type">>(
 export function callsWithSentInput(
   events: readonly HistoryEvent[],
   applied: ReadonlyMap<number, number> | undefined,
-  hasGoneBack = events.some(({ event }) => event === "rewind"),
+  hasRewind = events.some(({ event }) => event === "rewind"),
 ): Set<string> {
   const keys = new Set<string>();
   for (const [place, event] of events.entries()) {
     if (!("type" in event) || !hasInput(event) || applied?.has(place) === false) continue;
-    // A child that going back replaces is started a second time.
-    const mayStartAgain = hasGoneBack && event.type === "child" && event.event === "begun";
+    // A child that a retry with `from` replaces is started a second time.
+    const mayStartAgain = hasRewind && event.type === "child" && event.event === "begun";
     if (event.event === "attempt" || mayStartAgain) keys.delete(keyOfCall(event));
     else keys.add(keyOfCall(event));
   }

@@ -123,9 +123,9 @@ class CallProgress {
     );
   }
 
-  openScope(this: Call, rules: StopRules): Scope {
+  openScope(this: Call, rules: StopRules, queue?: ItemQueue): Scope {
     assert(this.#inner === undefined, "a call opens a second scope");
-    return (this.#inner = new Scope(rules, this));
+    return (this.#inner = new Scope(rules, this, queue));
   }
 
   release(): void {
@@ -211,6 +211,12 @@ type ScopeState =
   | { readonly name: "settled"; readonly outcome: ScopeOutcome; readonly hasUndoFailed: boolean }
   | { readonly name: "closed" };
 
+/** The port through which the call tree reaches the map of an item (`running-map.ts`). */
+export interface ItemQueue {
+  /** A child or task has begun in this queued item, so the item is at work already. */
+  promote(item: Scope): void;
+}
+
 export class Scope {
   readonly rules: StopRules;
   /** `undefined` for the run. */
@@ -226,10 +232,10 @@ export class Scope {
   callsCount = 0;
   /** The innermost item of a map in its path. */
   readonly item: Scope | undefined;
-  /** For an item: see `running-map.ts`. */
+  /** For an item: the queue of its map. */
+  readonly queue: ItemQueue | undefined;
+  /** For an item: it waits in that queue. */
   isQueued = false;
-  /** For an item: called if a child or task begins in it while it is queued. */
-  claimPlace: (() => void) | undefined;
   #isAbandoned = false;
   #state: ScopeState = { name: "open" };
   #hasUndone = false;
@@ -237,8 +243,9 @@ export class Scope {
   #rollbackCause: number | undefined;
   #lastRollback: Promise<unknown> = Promise.resolve();
 
-  constructor(rules: StopRules, call?: Call) {
+  constructor(rules: StopRules, call?: Call, queue?: ItemQueue) {
     this.rules = rules;
+    this.queue = queue;
     this.call = call;
     this.path = [this, ...(call?.scope.path ?? [])];
     this.item = call !== undefined && "isItem" in call ? this : call?.scope.item;
@@ -378,6 +385,12 @@ export class Scope {
   }
 }
 
+/** The port through which the owner of a call tree learns of new calls. */
+export interface CallListener {
+  /** Called once the call is open, and before the code continues. */
+  callMade?(call: Call, ask: Ask): void;
+}
+
 export class CallTree {
   readonly root = new Scope({ graceMs: undefined, undoesUnfinished: false });
   readonly #open = new Map<string, Call>();
@@ -394,9 +407,13 @@ export class CallTree {
   count = 0;
   /** The item whose outcome the code is receiving. No code outside it may depend on that. */
   currentItem: Scope | undefined;
-  onAdd: ((call: Call, ask: Ask) => void) | undefined;
+  readonly #listener: CallListener;
   readonly #occurrences = new Map<string, number>();
   #openScopesCount = 0;
+
+  constructor(listener: CallListener) {
+    this.#listener = listener;
+  }
 
   /** Whether the code has no call whose outcome could let it go on. */
   get hasOnlyScopes(): boolean {
@@ -414,7 +431,7 @@ export class CallTree {
       each.callsCount++;
     }
     this.count++;
-    this.onAdd?.(call, ask);
+    this.#listener.callMade?.(call, ask);
     return call;
   }
 
@@ -434,7 +451,7 @@ export class CallTree {
     transition();
     this.index.add(call);
     if (call.isQueued && isDelegated(call))
-      for (const scope of call.scope.path) if (scope.isQueued) scope.claimPlace?.();
+      for (const scope of call.scope.path) if (scope.isQueued) scope.queue?.promote(scope);
   }
 
   /** Holds back the calls of an item that have not begun. */

@@ -1,4 +1,7 @@
-/** The suffixes that give a call another key than its earlier executions had. */
+/**
+ * Counts how often the idempotency key of each call has been renewed. The count is a suffix of the
+ * key, so a renewed call acts again, and any other repeated call is recognized as a duplicate.
+ */
 import {
   type CallName,
   type HistoryEvent,

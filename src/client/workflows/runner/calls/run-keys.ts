@@ -1,7 +1,7 @@
 /**
  * Keys derived from a run. An id can be reused after `keep`, and calls repeat after a restart, so
- * each key includes the run's session number and restart count. A call that must act again
- * after going back, and each further push of a task, also get the number of their renewals.
+ * each key includes the run's session number and restart count. A call whose key a retry has
+ * renewed, and each further push of a task, also get the number of their renewals.
  */
 import { slotOfName } from "../../../../slots/slots.ts";
 import type { DeliveredSession } from "../../../../protocol/verbs/requests.ts";

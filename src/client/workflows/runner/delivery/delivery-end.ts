@@ -15,48 +15,26 @@ import {
   skippedPlaces,
 } from "../../../../protocol/workflow-history.ts";
 import { runText } from "../../../../protocol/workflow-names.ts";
-import type { WorkflowSettings } from "../../../../protocol/results/workflow-results.ts";
 import { isOpenRun } from "../../../../protocol/verbs/workflow-fields.ts";
-import type { Abortable, Attempt } from "../../../attempt.ts";
 import { refusalOf } from "../../../group.ts";
 import type { HeldSession } from "../../../sessions/held-session.ts";
-import type { SessionKeeper } from "../../../sessions/session-keeper.ts";
 import { Unstored } from "../../../sessions/next-operation.ts";
 import { isStopped } from "../replay/answers.ts";
 import { callText } from "../calls/asks.ts";
-import type { WorkflowFunction } from "../../context.ts";
-import type { WorkflowDefinition } from "../../definition.ts";
-import type { HistoryWriter } from "../history/history-writer.ts";
+import type { EventEncoder } from "../history/event-encoder.ts";
+import type { HistorySpace } from "../history/history-space.ts";
+import type { HistoryUsage } from "../history/history-usage.ts";
+import { skipsOfPlainRetry } from "../retry/plain-retry.ts";
+import type { DeliveryHost } from "./delivery-host.ts";
 import { withLeftovers } from "./leftovers.ts";
 import { isOwnFatalError, recordedError } from "../calls/recorded-error.ts";
 import { awaitOutsideStep, Blocked, type End, NewerRun, type Replay } from "../replay/replay.ts";
-import type { RunCache } from "../../run-cache.ts";
 import type { RunKeys } from "../calls/run-keys.ts";
 import { keptWithUndo, setAsideIn } from "../retry/set-aside.ts";
-import type { SharedOutput } from "../work/shared-output.ts";
 import { cancelRun, graceFields } from "../stops/stops.ts";
 import { givenUpError, stopTask } from "../calls/tasks.ts";
 import type { TurnEnd, Turns } from "../history/turns.ts";
 import { checkValueSize } from "../../value-size.ts";
-
-/** The worker, as a delivery sees it. */
-export interface DeliveryHost {
-  readonly keeper: SessionKeeper;
-  readonly definition: WorkflowDefinition;
-  readonly code: WorkflowFunction;
-  readonly settings: WorkflowSettings;
-  readonly sharedOutput: SharedOutput;
-  readonly cache: RunCache;
-  /** False once the worker stops: no further step starts. */
-  isTaking(): boolean;
-  isClosed(): boolean;
-  readonly attempt: (holders: readonly Abortable[], timeoutMs: number | undefined) => Attempt;
-  /** The delay of a run that is blocked for the n-th time in a row. */
-  blockedDelayMs(times: number): number;
-  report(error: unknown, id: string, call?: CallName): void;
-  reportUnconfirmed(error: unknown, id: string): void;
-  warnRarely(topic: string, text: string, pauseMs?: number): void;
-}
 
 interface EndParts {
   readonly host: DeliveryHost;
@@ -67,7 +45,9 @@ interface EndParts {
   readonly replay: Replay;
   readonly turns: Turns;
   readonly keys: RunKeys;
-  readonly history: HistoryWriter;
+  readonly usage: HistoryUsage;
+  readonly space: HistorySpace;
+  readonly encoder: EventEncoder;
 }
 
 /** Methods that return false have not ended the delivery: there is something new to process. */
@@ -100,7 +80,7 @@ export class DeliveryEnd {
     try {
       data = await end.encoded;
       if (next === "done") checkValueSize(data, "the result of the run");
-      else this.#parts.history.space.checkRestart(data);
+      else this.#parts.space.checkRestart(data);
     } catch (error) {
       replay.overrule(error);
       return false;
@@ -118,7 +98,7 @@ export class DeliveryEnd {
     const version = next === "restart" ? host.settings.version : undefined;
     if (!(await turns.leave({ next, ...present({ data, version }), ...this.#handled() })))
       return false;
-    // The node still counts signals if it has kept them, to restart the run for one of them.
+    // The node still counts signals if it has retained them, to restart the run for one of them.
     if (next === "done" && turns.seen === 0) this.#warnOfDroppedSignals();
     if (next === "restart") this.#warnOfDroppedUndos();
     this.#reportAbandoned();
@@ -175,8 +155,8 @@ export class DeliveryEnd {
   }
 
   async #fail({ value: error, isAbrupt }: End, isFruitlessRetry: boolean): Promise<boolean> {
-    const { host, id, replay, turns, history } = this.#parts;
-    const skips = await replay.retrySkips(turns.records);
+    const { host, id, replay, turns, usage, encoder } = this.#parts;
+    const skips = await skipsOfPlainRetry(replay);
     // Any other error may come from the worker's surroundings, so it gets one retry.
     const isDeliberate = !isAbrupt && (replay.failures.hasAny || isOwnFatalError(error));
     const isFutile =
@@ -189,13 +169,13 @@ export class DeliveryEnd {
     const resumes = replay.isExhausted || (skips !== undefined && origin?.type === "undo");
     const request = resumes || replay.calls.root.isEnding ? "retry" : "cancel";
     const message = this.#withLeftovers(reasonOf(error), request);
-    const skipped = replay.usage.maps ? skips?.map((at) => must(replay.order.events[at])) : [];
+    const skipped = usage.maps ? skips?.map((at) => must(replay.order.events[at])) : [];
     const repeatsItems =
       (skipped?.some(isFailedWork) && !skipped.some((event) => "child" in event)) || undefined;
     const data = errorJson(error, present({ message, needsNewCode, repeatsItems, child, call }));
     const end: TurnEnd = { next: "failed", data, final: skips === undefined, ...this.#handled() };
     const last =
-      skips === undefined || isFutile ? undefined : history.entryOfRun({ event: "failed", skips });
+      skips === undefined || isFutile ? undefined : encoder.entryOfRun({ event: "failed", skips });
     const hasLeft = await turns.leave(end, last);
     if (hasLeft) host.report(error, id);
     return hasLeft;
@@ -218,13 +198,13 @@ export class DeliveryEnd {
    * Returns what prevents that, if anything does.
    */
   async #skipToCancel(): Promise<string | undefined> {
-    const { host, turns, replay, history } = this.#parts;
+    const { host, turns, replay, encoder } = this.#parts;
     const { events } = decodeHistory(turns.records);
     const { applied, kept } = new HistoryOrder(events);
     const order = [...applied.keys()];
     const mismatch = order.indexOf(replay.calls.place);
     const skips = [...(mismatch < 0 ? [] : order.slice(mismatch)), ...kept.keys()];
-    // The steps that the run has gone back past are never undone.
+    // The steps that `only` or `from` has skipped are never undone.
     const rewound = skippedPlaces(events.filter(({ event }) => event === "rewind"));
     const wasRetried = (place: number): boolean =>
       place >= replay.calls.place && !applied.has(place) && !rewound.has(place);
@@ -246,7 +226,7 @@ export class DeliveryEnd {
     const failed = children[states.indexOf("failed")];
     if (failed !== undefined) return `for a retry of ${runText(failed)}, whose undo has failed`;
     this.#reportGivenUp(unmatched);
-    await turns.leave({ next: "release" }, history.entryOfRun({ event: "failed", skips }));
+    await turns.leave({ next: "release" }, encoder.entryOfRun({ event: "failed", skips }));
     return undefined;
   }
 
@@ -336,14 +316,14 @@ function lateFailure(host: DeliveryHost, session: string, replay: Replay): () =>
   const { id } = replay.parts;
   const fail = async (): Promise<void> => {
     const error = awaitOutsideStep();
-    replay.onStrayCall = replay.onStrayEnd = undefined;
+    replay.watchStrays(undefined);
     host.report(error, id);
     if (!caller.supports("lateFailure")) return;
     await caller
       .call("workflow.fail", { session, data: errorJson(error) })
       .catch((cause: unknown) => host.report(cause, id));
   };
-  replay.onStrayCall = replay.onStrayEnd = () => void fail();
+  replay.watchStrays({ strayCall: () => void fail(), strayEnd: () => void fail() });
   return fail;
 }
 

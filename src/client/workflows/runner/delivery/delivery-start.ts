@@ -5,7 +5,8 @@ import { limits } from "../../../../base/limits.ts";
 import type { DeliveredSession, RequestOf } from "../../../../protocol/verbs/requests.ts";
 import { type Caller, isTriedAgain } from "../../../caller.ts";
 import type { HeldSession } from "../../../sessions/held-session.ts";
-import { type DeliveryHost, errorJson } from "./delivery-end.ts";
+import { errorJson } from "./delivery-end.ts";
+import type { DeliveryHost } from "./delivery-host.ts";
 import { RunMemory } from "./run-memory.ts";
 import type { TurnEnd } from "../history/turns.ts";
 
@@ -18,10 +19,10 @@ export async function recall(
   delivered: DeliveredSession,
 ): Promise<RunMemory | undefined> {
   try {
-    const kept = await host.cache.take(delivered.session);
-    if (kept !== undefined) {
-      const added = await recordsFrom(kept.records.length, host, delivered);
-      if (await kept.maybeCatchUp(delivered, added)) return kept;
+    const cached = await host.cache.take(delivered.session);
+    if (cached !== undefined) {
+      const added = await recordsFrom(cached.records.all.length, host, delivered);
+      if (await cached.maybeCatchUp(delivered, added)) return cached;
     }
     return new RunMemory(host, delivered, await recordsFrom(0, host, delivered));
   } catch (error) {

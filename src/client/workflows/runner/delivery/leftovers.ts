@@ -13,10 +13,9 @@ import {
   type RecordedError,
 } from "../../../../protocol/workflow-history.ts";
 import { type RunSignal, replacedChild } from "../../../../protocol/verbs/workflow-fields.ts";
-import { type Call, hasUndo } from "../calls/call-tree.ts";
+import type { Call } from "../calls/call-tree.ts";
 import { callText } from "../calls/asks.ts";
 import { parsed } from "../../definition.ts";
-import type { HistoryWriter } from "../history/history-writer.ts";
 import type { Replay } from "../replay/replay.ts";
 import { keptWithUndo, setAsideIn } from "../retry/set-aside.ts";
 
@@ -30,17 +29,6 @@ const remedies = {
   cancel: "; cancel the run to complete the undo",
   manual: "; check these effects and undo them yourself",
 };
-
-/** Records that a call may have an effect for which no undo will run. */
-export async function noteLoss(
-  { replay, history }: { readonly replay: Replay; readonly history: HistoryWriter },
-  call: Call,
-  lost: Loss,
-): Promise<void> {
-  if ("undoesUnfinished" in call && call.undoesUnfinished) return;
-  if ((lost === "result" && !hasUndo(call)) || replay.undos.losses.has(call.key)) return;
-  await history.addOfRun({ event: "started", call: call.key, lost });
-}
 
 /**
  * Adds what is not undone to a run's message, with the remedy. `request` is the one that resumes
@@ -72,7 +60,7 @@ export function withLeftovers(
 function setAsideOf(replay: Replay, endsRun: boolean): CallEvent[] {
   const { calls, order, undos } = replay;
   if (!calls.root.isEnding) return setAsideIn(replay, endsRun);
-  // A cancel takes such calls over, or notes their loss. But a rollback that was under way may have
+  // A cancel adopts such calls, or notes their loss. But a rollback that was under way may have
   // dropped one before it got its result back.
   return endsRun ? keptWithUndo(order).filter((call) => !undos.losses.has(keyOfCall(call))) : [];
 }

@@ -6,7 +6,7 @@ import { must } from "../../../../base/assert.ts";
 import { limits } from "../../../../base/limits.ts";
 import { type AttemptCount, attemptCountsIn } from "../../../../protocol/workflow-history.ts";
 import { type Call, type CallTree, stopperOf } from "../calls/call-tree.ts";
-import type { CallOutcome } from "./history-writer.ts";
+import type { CallOutcome } from "./event-encoder.ts";
 import type { Replay } from "../replay/replay.ts";
 import type { Turns } from "./turns.ts";
 
@@ -40,6 +40,6 @@ export function maybeCountAttempt(
     omitted,
     Math.ceil(untilMs),
   ]);
-  turns.unwrittenAttempts = JSON.stringify(counts);
+  turns.noteAttempts(JSON.stringify(counts));
   return true;
 }

@@ -23,6 +23,7 @@ import type { Turns } from "./turns.ts";
 interface SpaceParts {
   readonly replay: Replay;
   readonly turns: Turns;
+  readonly usage: HistoryUsage;
   readonly maxBytes: number;
   readonly caller: Pick<Caller, "supports">;
 }
@@ -160,9 +161,9 @@ export class HistorySpace {
   }
 
   get #usage(): HistoryUsage {
-    const { replay, turns } = this.#parts;
-    replay.usage.follow(replay.order.events, turns.records);
-    return replay.usage;
+    const { replay, turns, usage } = this.#parts;
+    usage.follow(replay.order.events, turns.records);
+    return usage;
   }
 
   get #limitBytes(): number {
@@ -190,7 +191,10 @@ export class HistorySpace {
    * is too wide is refused before any of its work.
    */
   #fanOutCount(maxCount: number): number {
-    const { calls, usage } = this.#parts.replay;
+    const {
+      replay: { calls },
+      usage,
+    } = this.#parts;
     const progress = calls.count + usage.counted;
     if (calls.count === usage.fanOutCheckedAt || progress <= usage.fanOutCheckedUpTo) return 1;
     let count = 0;

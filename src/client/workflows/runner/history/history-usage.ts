@@ -10,6 +10,7 @@ import {
   type CallName,
   callOfKey,
   type HistoryEvent,
+  keepsCalls,
   keyOfCall,
   undoOfCall,
 } from "../../../../protocol/workflow-history.ts";
@@ -126,9 +127,4 @@ export class HistoryUsage {
     if (bytes === 0) this.#reserved.delete(key);
     else this.#reserved.set(key, bytes);
   }
-}
-
-/** Whether the event is a retry after which the code is still to receive earlier outcomes. */
-export function keepsCalls(event: HistoryEvent): boolean {
-  return event.event === "rewind" && (event.isOnly ?? (event.keeps ?? []).length > 0);
 }

@@ -94,7 +94,7 @@ export class MapUsage {
     } else if (outer !== undefined) this.#byScope.set(key, outer);
     if (event.type === "item" && outer !== undefined) {
       this.#startedCount++;
-      // Going back may start the items once more.
+      // A retry with `from` may start the items once more.
       outer.started = (outer.started % outer.items) + 1;
       this.#setUnstarted(outer, outer.items - outer.started);
     }

@@ -19,8 +19,8 @@ import { type Caller, type FullNodeWait, refusedCode } from "../../../caller.ts"
 import type { HeldSession } from "../../../sessions/held-session.ts";
 import type { SessionKeeper } from "../../../sessions/session-keeper.ts";
 import { Unstored } from "../../../sessions/next-operation.ts";
-import type { RunMemory } from "../delivery/run-memory.ts";
-import { type Slice, type Unwritten, UnwrittenEntries } from "./unwritten.ts";
+import type { RunRecords } from "./run-records.ts";
+import type { Slice, Unwritten, UnwrittenEntries } from "./unwritten.ts";
 
 export type TurnEnd = Pick<
   RequestOf<"workflow.turn">,
@@ -48,22 +48,19 @@ export class Turns {
   heldAtMs: number;
   /** The number of signals received so far, including used ones. */
   seen: number;
-  /** The node may know more than {@link signals} and {@link knownAtMs} show. */
-  isStale = false;
   /** The last response has counted signals that it did not contain. */
   hasUnfetched = false;
-  /** The steps that the next writes name as running. */
-  running: readonly RunningStep[] = [];
-  /** The counts of `counted-attempts.ts`, if they have changed. */
-  unwrittenAttempts: string | undefined;
   /** The history, including unwritten records. */
   readonly records: readonly Uint8Array[];
-  readonly unwritten = new UnwrittenEntries();
+  readonly #unwritten: UnwrittenEntries;
   readonly #keeper: SessionKeeper;
   readonly #caller: Caller;
   readonly #held: HeldSession;
-  readonly #memory: RunMemory;
+  readonly #records: RunRecords;
   readonly #onFull: (error: unknown, tries: number) => void;
+  #isStale = false;
+  #running: readonly RunningStep[] = [];
+  #unwrittenAttempts: string | undefined;
   #hasSeenCancel = false;
   #inFlight: Promise<unknown> | undefined;
 
@@ -72,7 +69,8 @@ export class Turns {
     parts: {
       keeper: SessionKeeper;
       held: HeldSession;
-      memory: RunMemory;
+      records: RunRecords;
+      unwritten: UnwrittenEntries;
       silenceMs: number;
       onFull: (error: unknown, tries: number) => void;
     },
@@ -88,18 +86,19 @@ export class Turns {
     // This time is the node's, and the worker's estimate may lag behind it.
     this.heldAtMs = atMs - parts.silenceMs / 2;
     this.seen = sent;
-    this.#memory = parts.memory;
-    this.records = parts.memory.records;
+    this.#records = parts.records;
+    this.records = parts.records.all;
+    this.#unwritten = parts.unwritten;
   }
 
   /** The size of {@link records}. */
   get bytes(): number {
-    return this.#memory.bytes;
+    return this.#records.bytes;
   }
 
   /** Whether a record is unwritten. Nothing depends on events. */
   get hasUnwritten(): boolean {
-    return this.unwritten.hasRecords || this.unwrittenAttempts !== undefined;
+    return this.#unwritten.hasRecords || this.#unwrittenAttempts !== undefined;
   }
 
   /** The estimated log time. */
@@ -107,14 +106,34 @@ export class Turns {
     return Math.max(this.knownAtMs, Math.floor(this.#caller.channel.serverNowMs()));
   }
 
+  /** The node may know more than {@link signals} and {@link knownAtMs} show. */
+  get isStale(): boolean {
+    return this.#isStale;
+  }
+
+  /** Asks for a write even if no record is unwritten. */
+  markStale(): void {
+    this.#isStale = true;
+  }
+
+  /** Sets the steps that the next writes name as running. */
+  nameRunning(steps: readonly RunningStep[]): void {
+    this.#running = steps;
+  }
+
+  /** Replaces the note of `counted-attempts.ts` with the next write. */
+  noteAttempts(counts: string): void {
+    this.#unwrittenAttempts = counts;
+  }
+
   add(entry: Unwritten): void {
-    this.unwritten.add(entry);
+    this.#unwritten.add(entry);
     this.#count(entry);
   }
 
   /** Adds a reply that needs no record. `used` is its question, if that is still pending. */
   addReply(reply: string, used?: RunSignal): void {
-    this.unwritten.add({ reply, used });
+    this.#unwritten.add({ reply, used });
     if (used !== undefined) this.#use(used);
   }
 
@@ -146,7 +165,7 @@ export class Turns {
     const { seen } = this;
     if (end.handled !== undefined) end = { ...end, handled: await this.#sendAhead(end.handled) };
     let slice;
-    while (!(slice = this.unwritten.next()).isAll) await this.#writeNext();
+    while (!(slice = this.#unwritten.next()).isAll) await this.#writeNext();
     try {
       await this.#send(
         last === undefined ? slice : { ...slice, entries: [...slice.entries, last] },
@@ -166,10 +185,10 @@ export class Turns {
    * again, so their records are written if they can be, without the children that may be at fault.
    */
   async failAfterRefusal(data: string): Promise<void> {
-    this.unwritten.keep(({ child }) => child === undefined);
+    this.#unwritten.retain(({ child }) => child === undefined);
     await this.flush().catch((error: unknown) => {
       if (!(error instanceof Unstored)) throw error;
-      this.unwritten.keep(() => false);
+      this.#unwritten.retain(() => false);
     });
     for (let hasLeft = false; !hasLeft;) hasLeft = await this.leave({ next: "failed", data });
   }
@@ -206,7 +225,7 @@ export class Turns {
 
   #count({ record, used }: Unwritten): void {
     if (used !== undefined) this.#use(used);
-    this.#memory.add(record);
+    this.#records.add(record);
   }
 
   /** Returns the handled children that are left for the last turn. */
@@ -223,9 +242,9 @@ export class Turns {
   }
 
   async #writeNext(): Promise<void> {
-    const slice = this.unwritten.next();
+    const slice = this.#unwritten.next();
     await this.#send(slice, {});
-    this.unwritten.confirm(slice);
+    this.#unwritten.confirm(slice);
   }
 
   async #send(
@@ -238,7 +257,7 @@ export class Turns {
     const records = entries.flatMap((entry) => entry.record ?? []);
     const replies = entries.filter(({ reply }) => reply !== undefined);
     const namesSteps =
-      this.running.length > 0 && end.next === undefined && this.#caller.supports("runningSteps");
+      this.#running.length > 0 && end.next === undefined && this.#caller.supports("runningSteps");
     const request = {
       session,
       epoch,
@@ -246,10 +265,10 @@ export class Turns {
       ...(records.length > 0 && { records }),
       ...(entries.some((entry) => entry.needsRules3) && { rules: 3 }),
       ...(output !== undefined && { output }),
-      ...(this.unwrittenAttempts !== undefined && { attempts: this.unwrittenAttempts }),
+      ...(this.#unwrittenAttempts !== undefined && { attempts: this.#unwrittenAttempts }),
       ...(used.length > 0 && { used: JSON.stringify(used) }),
       ...(replies.length > 0 && { replies: replies.map(({ reply }) => reply).join("\n") }),
-      ...(namesSteps && { running: JSON.stringify(this.running) }),
+      ...(namesSteps && { running: JSON.stringify(this.#running) }),
       ...(handled !== undefined && { handled: JSON.stringify(handled) }),
       ...end,
     };
@@ -257,9 +276,9 @@ export class Turns {
     for (const { child } of entries)
       if (child !== undefined) requests.push({ verb: "workflow.start", request: child });
     const sentAtMs = this.nowMs;
-    const wasStale = this.isStale;
+    const wasStale = this.#isStale;
     // A notice that arrives from now on may be newer than the response.
-    this.isStale = false;
+    this.#isStale = false;
     try {
       const [answer, ...responses] = await this.persistently(async (fullWait) => {
         this.#held.mustBeHeld();
@@ -274,10 +293,10 @@ export class Turns {
       });
       this.#learn(answer as ResponseOf<"workflow.turn">);
       this.heldAtMs = sentAtMs;
-      if (this.unwrittenAttempts === request.attempts) this.unwrittenAttempts = undefined;
+      if (this.#unwrittenAttempts === request.attempts) this.#unwrittenAttempts = undefined;
       return responses;
     } catch (error) {
-      this.isStale ||= wasStale;
+      this.#isStale ||= wasStale;
       throw error;
     } finally {
       this.#inFlight = undefined;
@@ -289,7 +308,7 @@ export class Turns {
     this.#held.noteHeartbeat(this.#caller.channel.serverNowMs());
     this.hasUnfetched = signals === undefined && sent > this.seen;
     if (this.hasUnfetched) {
-      this.isStale = true;
+      this.#isStale = true;
       return;
     }
     this.#receive(signals ?? [], questions);

@@ -38,13 +38,23 @@ export interface Slice {
 const writeMaxCount = 256;
 const writeMaxBytes = limits.valueMaxBytes - 1_024;
 
+/** The port to the writer of the events (`step-output.ts`), since a turn may write them for it. */
+export interface OutputListener {
+  /** A write has been confirmed while events were unwritten. */
+  outputWritten(): void;
+}
+
 export class UnwrittenEntries {
   /** The size of the events. */
   outputBytes = 0;
-  onOutputWritten: (() => void) | undefined;
+  readonly #listener: OutputListener;
   #entries: Partial<Unwritten>[] = [];
   #writtenCount = 0;
   #writtenEventsCount = 0;
+
+  constructor(listener: OutputListener) {
+    this.#listener = listener;
+  }
 
   get hasRecords(): boolean {
     return this.#entries.some(({ record, reply }) => (record ?? reply) !== undefined);
@@ -86,11 +96,11 @@ export class UnwrittenEntries {
       this.#writtenEventsCount++;
       this.outputBytes -= Buffer.byteLength(output);
     }
-    if (hadOutput) this.onOutputWritten?.();
+    if (hadOutput) this.#listener.outputWritten();
   }
 
   /** For a delivery that is ending. No earlier slice may be confirmed afterwards. */
-  keep(isKept: (entry: Partial<Unwritten>) => boolean): void {
-    this.#entries = this.#entries.filter(isKept);
+  retain(stays: (entry: Partial<Unwritten>) => boolean): void {
+    this.#entries = this.#entries.filter(stays);
   }
 }

@@ -10,7 +10,13 @@ import { must } from "../../../../base/assert.ts";
 import { Fifo } from "../../../../base/fifo.ts";
 import { nameOfItem } from "../../../../protocol/item-names.ts";
 import { labelOfCall } from "../../../../protocol/workflow-history.ts";
-import { type CallTree, isDelegated, type Scope, type ScopeOutcome } from "../calls/call-tree.ts";
+import {
+  type CallTree,
+  isDelegated,
+  type ItemQueue,
+  type Scope,
+  type ScopeOutcome,
+} from "../calls/call-tree.ts";
 import type { MapItems } from "./map-items.ts";
 import type { Scopes } from "../scopes/scopes.ts";
 
@@ -22,15 +28,15 @@ interface MapParts {
   runItem(scope: Scope, index: number): Promise<unknown>;
 }
 
-export class RunningMap {
+export class RunningMap implements ItemQueue {
   readonly promise: Promise<unknown>;
   readonly #parts: MapParts;
   readonly #name: string;
   readonly #scope: Scope;
   readonly #outcomes: ScopeOutcome[] = [];
   readonly #queued = new Fifo<Scope>();
-  /** Queued items that have given up their places. They come first. */
-  readonly #displaced: Scope[] = [];
+  /** The items that {@link promote} has sent back to the queue. They come first. */
+  readonly #requeued: Scope[] = [];
   readonly #running = new Set<Scope>();
   #endedCount = 0;
 
@@ -43,6 +49,18 @@ export class RunningMap {
     this.promise = must(this.#scope.call).promise;
     this.#offer(0);
     this.#maybeEnd();
+  }
+
+  /** Exchanges the item with a running one that has no child or task at work, if there is one. */
+  promote(item: Scope): void {
+    const { calls } = this.#parts;
+    const idle = [...this.#running].findLast((each) => !calls.within(each).some(isDelegated));
+    if (idle === undefined) return;
+    this.#running.delete(idle);
+    this.#requeued.push(idle);
+    calls.queue(idle);
+    this.#running.add(item);
+    calls.admit(item);
   }
 
   readonly #hasCapacity = (maxCount = Infinity): boolean =>
@@ -65,8 +83,7 @@ export class RunningMap {
     if (!this.#isOpen) return;
     const { calls, scopes } = this.#parts;
     const ask = { ...plainScope(name, this.#scope), isItem: true } as const;
-    const item = scopes.open(ask, this.#scope, occurrence);
-    item.claimPlace = () => this.#claimPlace(item);
+    const item = scopes.open(ask, this.#scope, { occurrence, queue: this });
     if (this.#hasCapacity()) this.#running.add(item);
     else {
       calls.queue(item);
@@ -80,18 +97,6 @@ export class RunningMap {
     );
   }
 
-  /** A recorded child or task is at work already, so a reopened item must wait in its stead. */
-  #claimPlace(item: Scope): void {
-    const { calls } = this.#parts;
-    const idle = [...this.#running].findLast((each) => !calls.within(each).some(isDelegated));
-    if (idle === undefined) return;
-    this.#running.delete(idle);
-    this.#displaced.push(idle);
-    calls.queue(idle);
-    this.#running.add(item);
-    calls.admit(item);
-  }
-
   #ended(item: Scope, index: number, outcome: ScopeOutcome): void {
     if (!this.#isOpen) return;
     const { calls } = this.#parts;
@@ -100,7 +105,7 @@ export class RunningMap {
     // A failed item may have calls that are still open.
     if (item.isQueued) calls.admit(item);
     else this.#running.delete(item);
-    for (let next; this.#hasCapacity() && (next = this.#displaced.pop() ?? this.#queued.shift());) {
+    for (let next; this.#hasCapacity() && (next = this.#requeued.pop() ?? this.#queued.shift());) {
       if (!next.isQueued) continue;
       this.#running.add(next);
       calls.admit(next);

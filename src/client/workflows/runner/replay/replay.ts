@@ -26,14 +26,20 @@ import {
 } from "../../../../protocol/workflow-history.ts";
 import { Answers, type TakenQuestion } from "./answers.ts";
 import { callsWithSentInput, hasInput, type InputAsk } from "../calls/call-inputs.ts";
-import { type Call, CallTree, type Scope, signalOf, stopperOf } from "../calls/call-tree.ts";
+import {
+  type Call,
+  type CallListener,
+  CallTree,
+  type Scope,
+  signalOf,
+  stopperOf,
+} from "../calls/call-tree.ts";
 import { type Ask, callText } from "../calls/asks.ts";
 import type { WorkflowFunction } from "../../context.ts";
 import type { WorkflowDefinition } from "../../definition.ts";
 import { Cancelled, TimeoutError } from "../../errors.ts";
 import { ExhaustedCalls } from "../calls/exhaustion.ts";
 import { Failures } from "../scopes/failures.ts";
-import { HistoryUsage } from "../history/history-usage.ts";
 import { thrownError } from "../calls/recorded-error.ts";
 import { Renewals } from "../calls/renewals.ts";
 import { RunValues } from "./run-values.ts";
@@ -53,6 +59,25 @@ export interface ReplayParts {
   readonly nowMs?: number;
   /** For `check`: today's schemas must accept the recorded values. */
   readonly checksSchemas?: boolean;
+}
+
+/** The port through which a replay reaches whatever has created it. */
+export interface ReplayOwner extends CallListener {
+  /** The code has made a call whose input is still to be sent. It may change that input later. */
+  encodeInput?(call: InputAsk): void;
+  /** The code is about to receive an outcome: that of a call in this item, or else outside maps. */
+  outcomeGiven?(item: Scope | undefined): void;
+}
+
+/**
+ * The port for misuse, which no replay would repeat. The delivery listens while the worker holds
+ * the run. After that, the run must be failed at the node.
+ */
+export interface StrayListener {
+  /** `ctx` was used outside the workflow's own code. */
+  strayCall(): void;
+  /** The code has ended after an await outside a step. */
+  strayEnd?(): void;
 }
 
 /** How the code has ended. `value` is the result, the error, or the input of the restart. */
@@ -78,13 +103,12 @@ const callsAfterCancelMaxCount = 100;
 
 export class Replay implements ContextHost {
   readonly parts: ReplayParts;
-  readonly calls = new CallTree();
-  readonly undos = new Undos(this.calls);
-  readonly failures = new Failures(this.calls);
-  readonly exhausted = new ExhaustedCalls(this.calls);
-  readonly scopes = new Scopes(this.calls, this.undos, this.failures);
+  readonly calls: CallTree;
+  readonly undos: Undos;
+  readonly failures: Failures;
+  readonly exhausted: ExhaustedCalls;
+  readonly scopes: Scopes;
   readonly values: RunValues;
-  readonly usage = new HistoryUsage();
   readonly answers = new Answers();
   readonly renewals = new Renewals();
   /** As of the last event that was applied. */
@@ -94,33 +118,41 @@ export class Replay implements ContextHost {
   rules: 1 | 2 | 3 = 2;
   /** The total length of the stacks in the history. */
   stacksLength = 0;
-  /** Called when `ctx` is used outside the workflow's own code, which no replay would repeat. */
-  onStrayCall: (() => void) | undefined;
-  /** Called when the code ends after an await outside a step. */
-  onStrayEnd: (() => void) | undefined;
-  /** Absent in a replay that starts no calls. */
-  encodeInput: ((call: InputAsk) => void) | undefined;
+  readonly #owner: ReplayOwner;
+  #strays: StrayListener | undefined;
   #sentInputs: ReadonlySet<string> | undefined;
-  /** For each event of a call, by its place: the `cause` of that call. */
   readonly #causes: number[] = [];
   /** Whether the code may be running: an outcome was settled, and microtasks are left. */
   #isInCode = false;
-  /** The replay of {@link callsAfter}, and the items of maps that have gone on since it was made. */
-  #trial: { readonly replay: Replay; readonly outdated: Set<Scope | undefined> } | undefined;
-  /** A delivery appends to this array. */
   #records: readonly Uint8Array[] = [];
   #deliveredCount = -1;
   #hasDiverged = false;
   #wasRetried = false;
 
-  constructor(parts: ReplayParts) {
+  constructor(parts: ReplayParts, owner: ReplayOwner = {}) {
     this.parts = parts;
+    this.#owner = owner;
+    this.calls = new CallTree(owner);
+    this.undos = new Undos(this.calls);
+    this.failures = new Failures(this.calls);
+    this.exhausted = new ExhaustedCalls(this.calls);
+    this.scopes = new Scopes(this.calls, this.undos, this.failures);
     this.values = new RunValues(parts.random, parts.nowMs ?? 0, this.order);
   }
 
   /** The number of events that {@link run} and {@link maybeExtend} have got, or -1 before them. */
   get deliveredCount(): number {
     return this.#deliveredCount;
+  }
+
+  /** The whole history, which begins with the input. A delivery appends to this array. */
+  get records(): readonly Uint8Array[] {
+    return this.#records;
+  }
+
+  /** By the place of each applied event of a call: the cause of that call. */
+  get causes(): readonly number[] {
+    return this.#causes;
   }
 
   get wasRetried(): boolean {
@@ -167,7 +199,7 @@ export class Replay implements ContextHost {
    * the right state, or can tell that the run is blocked. This one is then unusable.
    */
   async maybeExtend(records: readonly Uint8Array[]): Promise<boolean> {
-    this.onStrayCall = this.onStrayEnd = undefined;
+    this.#strays = undefined;
     this.#records = records;
     this.#deliveredCount = records.length - 1;
     try {
@@ -189,6 +221,11 @@ export class Replay implements ContextHost {
     }
   }
 
+  /** Replaces the previous listener. */
+  watchStrays(listener: StrayListener | undefined): void {
+    this.#strays = listener;
+  }
+
   /** Its state no longer follows from the records alone, so the next delivery must not use it. */
   diverge(): void {
     this.#hasDiverged = true;
@@ -200,7 +237,7 @@ export class Replay implements ContextHost {
     return this.#give(event);
   }
 
-  /** Applies a kept event. The next event must be the note of that. Rejects with {@link Blocked}. */
+  /** Applies a kept event. The next record must be its `reuse` note. Rejects with {@link Blocked}. */
   reuse(place: number): Promise<void> {
     this.order.reuse(place);
     this.calls.place = place;
@@ -210,58 +247,10 @@ export class Replay implements ContextHost {
 
   /** The calls that the code had made before the event at `place`, as far as it still makes them. */
   async callsBefore(place: number): Promise<Map<Call, Ask>> {
-    const former = new Replay(this.parts);
     const calls = new Map<Call, Ask>();
-    former.calls.onAdd = (call, ask) => calls.set(call, ask);
+    const former = new Replay(this.parts, { callMade: (call, ask) => calls.set(call, ask) });
     await former.run(this.#records.slice(0, place + 1)).catch(ignoreBlocked);
     return calls;
-  }
-
-  /**
-   * The calls that the code would make after this outcome of a call. The items of a map are
-   * independent, so they share one trial replay.
-   */
-  async callsAfter(
-    { key, scope: { item } }: Call,
-    outcome: HistoryEvent,
-    records: readonly Uint8Array[],
-  ): Promise<Call[]> {
-    if (!this.#trial?.replay.calls.open.has(key) || this.#trial.outdated.has(item)) {
-      this.#trial = { replay: new Replay(this.parts), outdated: new Set([undefined]) };
-      await this.#trial.replay.run([...records]).catch(ignoreBlocked);
-    }
-    const { replay } = this.#trial;
-    const calls: Call[] = [];
-    replay.calls.onAdd = (call) => calls.push(call);
-    await replay.apply(outcome).catch(ignoreBlocked);
-    if (item === undefined) this.#trial = undefined;
-    return calls;
-  }
-
-  /**
-   * Call it after {@link run}. Rejects with {@link Blocked} if the code no longer reaches a call that
-   * `only` has kept. A deploy may have renamed it, and its work would then be done again.
-   */
-  async checkKeptNames(): Promise<void> {
-    const { events, kept } = this.order;
-    if (kept.size === 0 || this.#isCancelled) return;
-    // Going back is the remedy for changed code.
-    const since = events.findLastIndex((each) => each.event === "rewind" && !each.isOnly);
-    const unchecked = new Set(kept.keys());
-    for (const [place, event] of events.entries()) {
-      if (event.event !== "rewind" || place <= since) continue;
-      const calls = (event.keeps ?? [])
-        .filter((at) => unchecked.delete(at))
-        .map((at) => must(events[at]))
-        .filter((each) => "type" in each)
-        .filter(({ type }) => ["step", "atomic", "child", "task"].includes(type));
-      if (calls.length === 0) continue;
-      const former = new Replay(this.parts);
-      await former.run(this.#records.slice(0, place + 1)).catch((error: unknown) => {
-        ignoreBlocked(error);
-        if (!calls.every((call) => former.calls.hasMade(call))) throw error;
-      });
-    }
   }
 
   async #give(event: HistoryEvent): Promise<void> {
@@ -296,38 +285,6 @@ export class Replay implements ContextHost {
     }
   }
 
-  /**
-   * The events that a retry skips, so that the failed calls run again. `undefined` if other records
-   * depend on the failure, which a replay without those events shows.
-   */
-  async retrySkips(records: readonly Uint8Array[]): Promise<readonly number[] | undefined> {
-    if (this.isExhausted) return this.exhausted.skips;
-    const skips = await this.#skipsOfFailures(records);
-    return skips && [...skips, ...this.exhausted.places];
-  }
-
-  async #skipsOfFailures(records: readonly Uint8Array[]): Promise<readonly number[] | undefined> {
-    const plan = this.failures.planRetry(this.end?.value);
-    if (plan === undefined || plan.skips.length === 0 || !(plan.isDoubtful || this.scopes.isUsed))
-      return plan?.skips;
-    const trial = new Replay(this.parts);
-    try {
-      await trial.run(records, plan.skips);
-    } catch (error) {
-      if (error instanceof Blocked) return undefined;
-      throw error;
-    }
-    // Neither a record nor a key must pass to another call that has the same name.
-    const skips = new Set(plan.skips);
-    const mayPassKey = (place: number): boolean => {
-      const event = must(this.order.events[place]);
-      const hasKey = "type" in event && ["step", "task", "child"].includes(event.type);
-      return hasKey && event.occurrence > 1 && skips.has(must(this.#causes[place]));
-    };
-    const isSame = trial.#causes.every((cause, place) => cause === this.#causes[place]);
-    return isSame && !plan.skips.some(mayPassKey) ? plan.skips : undefined;
-  }
-
   /** Ends the code with an error that it cannot catch: a `catch` would start compensating. */
   fail(error: unknown): void {
     this.diverge();
@@ -347,27 +304,27 @@ export class Replay implements ContextHost {
 
   readInput(call: Call): void {
     if (!hasInput(call) || this.#sentInputs?.has(call.key)) return;
-    const { onStrayCall } = this;
+    const strays = this.#strays;
     let hasStrayed = false;
     // No replay repeats the callback of a group. If it uses `ctx`, it runs again when the call
     // starts, which fails the run.
-    this.onStrayCall = () => (hasStrayed = true);
+    this.#strays = { strayCall: () => (hasStrayed = true) };
     this.#isInCode = false;
-    this.encodeInput?.(call);
+    this.#owner.encodeInput?.(call);
     assert(!this.#isInCode, "an outcome is settled before the microtasks of the last have run");
     this.#isInCode = true;
-    this.onStrayCall = onStrayCall;
+    this.#strays = strays;
     if (hasStrayed) call.encoded = undefined;
   }
 
   admitsCall(): boolean {
-    if (!this.#isInCode) this.#stray(this.onStrayCall);
+    if (!this.#isInCode) this.#stray("strayCall");
     return this.#isInCode && !this.scopes.isCodeOver;
   }
 
-  #stray(listener: (() => void) | undefined): void {
+  #stray(kind: keyof StrayListener): void {
     this.diverge();
-    listener?.();
+    this.#strays?.[kind]?.();
   }
 
   get #isCancelled(): boolean {
@@ -377,7 +334,7 @@ export class Replay implements ContextHost {
   async #start(history: History): Promise<void> {
     const { definition, code, checksSchemas } = this.parts;
     const ended = (end: End): void => {
-      if (!this.#isInCode) this.#stray(this.onStrayEnd);
+      if (!this.#isInCode) this.#stray("strayEnd");
       this.#endCode(end);
     };
     try {
@@ -407,6 +364,7 @@ export class Replay implements ContextHost {
     this.renewals.observe(event, this.calls.place);
   }
 
+  /** Opens calls that are set aside. Only a replay of the history before the retry has their undos. */
   async #adopt(place: number, keys: ReadonlySet<string>): Promise<void> {
     const { failedChildren } = this.calls;
     for (const child of failedChildren) if (keys.has(child.key)) failedChildren.delete(child);
@@ -420,7 +378,7 @@ export class Replay implements ContextHost {
     assert(!this.#isInCode, "an outcome is settled before the microtasks of the last have run");
     this.#isInCode = true;
     this.values.noteReceived();
-    this.#trial?.outdated.add(calls.currentItem);
+    this.#owner.outcomeGiven?.(calls.currentItem);
     scopes.losers.guard(settle);
     await microtasksDone();
     for (let count = 1; scopes.dropLateCalls(count < callsAfterCancelMaxCount); count++) {
@@ -569,7 +527,7 @@ function isRetry({ event }: HistoryEvent): boolean {
   return event === "failed" || event === "rewind";
 }
 
-function ignoreBlocked(error: unknown): void {
+export function ignoreBlocked(error: unknown): void {
   if (!(error instanceof Blocked)) throw error;
 }
 

@@ -3,17 +3,19 @@ import { limits } from "../../../../base/limits.ts";
 import { type Random, randomHex, uuidOfHex } from "../../../../base/random.ts";
 import { sha256Hex } from "../../../../base/sha256.ts";
 import type { HistoryOrder } from "../../../../protocol/history-order.ts";
-import type { FixedValues, History, HistoryEvent } from "../../../../protocol/workflow-history.ts";
+import {
+  type FixedValues,
+  type History,
+  type HistoryEvent,
+  keepsCalls,
+} from "../../../../protocol/workflow-history.ts";
 import type { WorkflowValue } from "../../definition.ts";
-import { keepsCalls } from "../history/history-usage.ts";
 import { acceptedOutput, changeBySchema } from "../calls/schema-change.ts";
 
 export class RunValues {
-  isLong = false;
-  /** The code has read `ctx.isLong`. */
-  watchesLength = false;
-  /** New values, which the worker must record before anything that may depend on them. */
-  unrecorded: FixedValues | undefined;
+  #isLong = false;
+  #watchesLength = false;
+  #unrecorded: FixedValues | undefined;
   readonly #random: Random;
   readonly #order: HistoryOrder;
   #fixed: FixedValues = {};
@@ -42,6 +44,26 @@ export class RunValues {
     this.#startMs = nowMs;
   }
 
+  get isLong(): boolean {
+    return this.#isLong;
+  }
+
+  /** Whether the code has read `ctx.isLong`. */
+  get watchesLength(): boolean {
+    return this.#watchesLength;
+  }
+
+  get hasUnrecorded(): boolean {
+    return this.#unrecorded !== undefined;
+  }
+
+  /** The new values, which the worker must record before anything that may depend on them. */
+  takeUnrecorded(): FixedValues | undefined {
+    const unrecorded = this.#unrecorded;
+    this.#unrecorded = undefined;
+    return unrecorded;
+  }
+
   /** Reads the recorded values, and returns the input. Rejects if the schema refuses a new run. */
   async load({ input, events }: History, schema: WorkflowValue): Promise<unknown> {
     this.loadFixed(events);
@@ -67,7 +89,7 @@ export class RunValues {
   observe(event: HistoryEvent): void {
     const atMs = ("receivedAtMs" in event ? event.receivedAtMs : undefined) ?? event.atMs;
     this.#lastEventMs = Math.max(this.#timesMs.at(-1) ?? 0, atMs);
-    this.isLong ||= event.isLong === true;
+    this.#isLong ||= event.isLong === true;
     this.#place = this.#timesMs.push(this.#lastEventMs) - 1;
     this.#uuidsCount = 0;
     if ("type" in event && event.usesValues) this.#used.add(this.#sourceOf(event.cause ?? -1));
@@ -75,9 +97,9 @@ export class RunValues {
       this.#sources.set(this.#place, this.#sourceOf(event.valuesOf));
       this.#lastEventMs = this.#timesMs[this.#sourceOf(this.#place)];
     }
-    if (event.event === "reuse") this.isLong ||= this.#isLongAt(event.places);
+    if (event.event === "reuse") this.#isLong ||= this.#isLongAt(event.places);
     // A restart before the kept calls would drop them, and the next history would repeat them.
-    if (keepsCalls(event)) this.isLong = this.#isLongAt([...this.#order.applied.keys()]);
+    if (keepsCalls(event)) this.#isLong = this.#isLongAt([...this.#order.applied.keys()]);
     if (event.event === "rewind" && event.isOnly === undefined)
       for (const place of event.keeps ?? []) this.#salts.set(place, `.${this.#place}`);
   }
@@ -92,7 +114,7 @@ export class RunValues {
     const formerMs = this.#timesMs[this.#sourceOf(place)] ?? 0;
     const isKept = this.wereUsedAfter(place) && !this.#salts.has(place);
     this.#lastEventMs = isKept ? formerMs : Math.max(this.#receivedMs, formerMs);
-    this.isLong ||= this.#isLongAt([place]);
+    this.#isLong ||= this.#isLongAt([place]);
     this.#place = place;
     this.#uuidsCount = 0;
   }
@@ -114,6 +136,11 @@ export class RunValues {
   /** Whether the code gets the same values after both places. */
   areShared(first: number, second: number): boolean {
     return this.#sourceOf(first) === this.#sourceOf(second);
+  }
+
+  readIsLong(): boolean {
+    this.#watchesLength = true;
+    return this.#isLong;
   }
 
   now(): number {
@@ -141,7 +168,7 @@ export class RunValues {
 
   #fix<Values extends FixedValues>(values: Values): Values {
     this.#fixed = { ...this.#fixed, ...values };
-    this.unrecorded = { ...this.unrecorded, ...values };
+    this.#unrecorded = { ...this.#unrecorded, ...values };
     return values;
   }
 }

@@ -167,10 +167,7 @@ export function contextOf(host: ContextHost, scope: Scope): WorkflowContext {
         return never();
       }),
   };
-  return withGetter(members, "isLong", () => {
-    values.watchesLength = true;
-    return values.isLong;
-  });
+  return withGetter(members, "isLong", () => values.readIsLong());
 }
 
 function runScope(host: ContextHost, scope: Scope, work: ScopeWork): Promise<unknown> {

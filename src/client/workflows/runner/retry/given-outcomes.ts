@@ -1,6 +1,7 @@
 /**
- * The outcomes that a run's code has received in all its passes, to find the results that a retry
- * has changed. A *tick* numbers the events in the order in which they were given, or given again.
+ * Every outcome that a run's code has received, before and after its retries, to find the results
+ * that have changed. An event gets the next sequence number each time that the code receives it.
+ * Unlike a rank, that number stays valid when the event is skipped.
  */
 
 interface Outcome {
@@ -8,28 +9,28 @@ interface Outcome {
   readonly key: string;
   /** `undefined` for an error. */
   readonly result: string | undefined;
-  readonly tick: number;
-  /** The tick at which a retry has taken it back. */
+  readonly sequence: number;
+  /** The sequence number at which a retry has skipped it. */
   until: number;
 }
 
 export class GivenOutcomes {
   #count = 0;
-  /** These two are by place, and have the last time that the event was given. */
-  readonly #ticks: number[] = [];
+  /** These two are by place. A reused event has the entry of its last reuse. */
+  readonly #sequences: number[] = [];
   readonly #outcomes = new Map<number, Outcome>();
   readonly #byCall = new Map<string, Outcome[]>();
-  /** Those of the calls with a result that another outcome has replaced. */
+  /** The outcomes of each call whose result another outcome has replaced. */
   readonly #varied = new Set<readonly Outcome[]>();
 
-  /** Without `outcome`, the event has none, or is given again. */
+  /** Omit `outcome` if the event ends no call, or is reused. */
   give(
     place: number,
     outcome: Pick<Outcome, "key" | "result"> | undefined = this.#outcomes.get(place),
   ): void {
-    const tick = (this.#ticks[place] = this.#count++);
+    const sequence = (this.#sequences[place] = this.#count++);
     if (outcome === undefined) return;
-    const given = { ...outcome, tick, until: Infinity };
+    const given = { ...outcome, sequence, until: Infinity };
     const ofCall = this.#byCall.get(given.key) ?? [];
     ofCall.push(given);
     this.#byCall.set(given.key, ofCall);
@@ -38,23 +39,23 @@ export class GivenOutcomes {
       this.#varied.add(ofCall);
   }
 
-  takeBack(places: readonly number[]): void {
+  skip(places: readonly number[]): void {
     for (const outcome of places.flatMap((place) => this.#outcomes.get(place) ?? []))
       outcome.until = Math.min(outcome.until, this.#count);
   }
 
   /** -1 for the start of the code. */
-  tickOf(place: number): number {
-    return this.#ticks[place] ?? -1;
+  sequenceOf(place: number): number {
+    return this.#sequences[place] ?? -1;
   }
 
-  /** Whether a result that the code had at the tick `earlier` was replaced by another outcome by `now`. */
+  /** Whether a result that the code had at the number `earlier` is another one at `now`. */
   hasChanged({ earlier, now }: { readonly earlier: number; readonly now: number }): boolean {
     return [...this.#varied].some((outcomes) => {
-      const before = outcomes.find(({ tick, until }) => tick <= earlier && earlier < until);
+      const before = outcomes.find(({ sequence, until }) => sequence <= earlier && earlier < until);
       return (
         before?.result !== undefined &&
-        before.result !== outcomes.findLast(({ tick }) => tick <= now)?.result
+        before.result !== outcomes.findLast(({ sequence }) => sequence <= now)?.result
       );
     });
   }

@@ -1,6 +1,6 @@
 /**
- * What the calls of a run have done in the world, by all its records, skipped or not. After a retry,
- * this decides whether a call of a known name is still the same call.
+ * What each call of a run has done so far, according to all events, skipped or not. The replay sees
+ * only the applied events, but a skipped attempt has still happened.
  */
 import { must } from "../../../../base/assert.ts";
 import {
@@ -16,30 +16,30 @@ import { GivenOutcomes } from "./given-outcomes.ts";
 type Rewind = Extract<HistoryEvent, { event: "rewind" }>;
 
 export interface PastCall {
-  /** The place of its last record, or of the note that has reused it. */
+  /** The place of its last event, or of the last note about it. */
   last: number;
   cause?: number | undefined;
-  /** Its key may have had an effect, and no result is known. */
-  isUnsettled: boolean;
+  /** It may have acted with its current idempotency key, and has no result. */
+  isInDoubt: boolean;
   /** It was open without a record before a retry, so no dry run has listed it. */
   isUnrecorded?: boolean;
   /** A cancel has something to stop or undo for it. */
   needsStop: boolean;
   /** The place of its last outcome. */
   endedAt?: number;
-  /** The same if that was an error, unless `from` has made the calls after it act anew. */
+  /** The same if that was an error. `from` clears it, since the later calls then get new values. */
   failedAt?: number | undefined;
-  /** When its key was last used: the place of that record, and the tick of the call's cause. */
-  used?: { readonly place: number; readonly tick: number };
+  /** Its last attempt: the place of the event, and the sequence number of the call's cause. */
+  used?: { readonly place: number; readonly sequence: number };
   /** The first retry that has kept its events, and its cause until then. */
   kept?: { readonly place: number; readonly cause: number | undefined } | undefined;
 }
 
 export class PastCalls {
   readonly byKey = new Map<string, PastCall>();
-  /** The keys of the calls that the last retry has named, until they have begun or ended. */
+  /** The calls that the last retry has named, until they have begun or ended. */
   readonly named = new Set<string>();
-  /** The places of the events that skip others. */
+  /** The places of the `failed` and `rewind` events. */
   readonly retries: number[] = [];
   #rewind: Rewind | undefined;
   #rewindPlace = -1;
@@ -47,16 +47,16 @@ export class PastCalls {
   readonly #origins: { readonly key: string; readonly cause?: number | undefined }[] = [];
   readonly #given = new GivenOutcomes();
 
-  get hasGoneBack(): boolean {
+  get hasRewind(): boolean {
     return this.#rewind !== undefined;
   }
 
-  /** The place of the last retry that has named calls, or -1. */
+  /** The place of the last `rewind` event, or -1. */
   get rewindPlace(): number {
     return this.#rewindPlace;
   }
 
-  /** Whether the last retry that has named calls had `only`. */
+  /** Whether the last `rewind` event came from `only`. */
   get isOnly(): boolean {
     return this.#rewind?.isOnly === true;
   }
@@ -70,16 +70,16 @@ export class PastCalls {
     }
   }
 
-  /** Whether a call with this cause follows another result than it did when its key was last used. */
+  /** Whether a result that the code had at the call's last attempt has changed by this new cause. */
   followsChange({ used }: PastCall, cause: number): boolean {
     return (
       used !== undefined &&
-      this.#given.hasChanged({ earlier: used.tick, now: this.#given.tickOf(cause) })
+      this.#given.hasChanged({ earlier: used.sequence, now: this.#given.sequenceOf(cause) })
     );
   }
 
-  /** Whether two causes are outcomes of different calls. An unknown cause differs from none. */
-  areApart(first: number | undefined, second: number | undefined): boolean {
+  /** Whether two causes are outcomes of different calls. False if either is unknown. */
+  areOfDifferentCalls(first: number | undefined, second: number | undefined): boolean {
     const seen = new Set<number>();
     for (
       let [a, b] = [first, second];
@@ -103,7 +103,7 @@ export class PastCalls {
   #addOfCall(event: CallEvent, place: number): void {
     const key = keyOfCall(event);
     const call = this.#use(key, place, event.cause);
-    call.isUnsettled = event.event !== "done";
+    call.isInDoubt = event.event !== "done";
     call.isUnrecorded = false;
     call.needsStop ||= event.hasUndo === true || event.type === "child" || event.type === "task";
     this.#origins.push({ key, cause: call.cause });
@@ -122,7 +122,7 @@ export class PastCalls {
     if (event.event === "started") this.#use(event.call, place, undefined).needsStop = true;
     else if (event.event === "unrecorded")
       for (const [key, cause] of Object.entries(event.causes)) {
-        const isListed = this.byKey.get(key)?.isUnsettled === true;
+        const isListed = this.byKey.get(key)?.isInDoubt === true;
         this.#use(key, place, cause).isUnrecorded ||= !isListed;
       }
     else if (event.event === "reuse")
@@ -139,7 +139,7 @@ export class PastCalls {
     this.#given.give(place);
     if (event.event === "renew" || event.event === "rewind")
       for (const key of event.renews)
-        Object.assign(this.byKey.get(key) ?? {}, { isUnsettled: false, needsStop: false });
+        Object.assign(this.byKey.get(key) ?? {}, { isInDoubt: false, needsStop: false });
   }
 
   #addRewind(event: Rewind, place: number): void {
@@ -149,7 +149,7 @@ export class PastCalls {
     for (const call of kept) call.kept ??= { place, cause: call.cause };
     if (event.isOnly === undefined)
       for (const call of this.byKey.values()) call.failedAt = undefined;
-    this.#given.takeBack(event.skips);
+    this.#given.skip(event.skips);
     this.#rewind = event;
     this.#rewindPlace = place;
     this.retries.push(place);
@@ -157,18 +157,18 @@ export class PastCalls {
     for (const key of event.named ?? []) this.named.add(key);
   }
 
-  /** The call may have acted. Without a `cause`, it may depend on all before its first such record. */
+  /** Puts the call in doubt. Without a `cause`, it may depend on every event before its first attempt. */
   #use(key: string, place: number, cause: number | undefined): PastCall {
     const call = this.#touch(key, place);
-    const known = cause === undefined && call.isUnsettled ? call.used?.tick : undefined;
-    call.used = { place, tick: known ?? this.#given.tickOf(cause ?? place - 1) };
+    const known = cause === undefined && call.isInDoubt ? call.used?.sequence : undefined;
+    call.used = { place, sequence: known ?? this.#given.sequenceOf(cause ?? place - 1) };
     call.cause = cause ?? call.cause;
-    call.isUnsettled = true;
+    call.isInDoubt = true;
     return call;
   }
 
   #touch(key: string, place: number): PastCall {
-    const call = this.byKey.get(key) ?? { last: place, isUnsettled: false, needsStop: false };
+    const call = this.byKey.get(key) ?? { last: place, isInDoubt: false, needsStop: false };
     this.byKey.set(key, call);
     call.last = place;
     return call;

@@ -1,4 +1,4 @@
-/** Finds the calls whose undos cannot run, since no code has made them again after a retry. */
+/** Finds the calls that a retry has set aside and that have an undo, so that the run can report them. */
 import { must } from "../../../../base/assert.ts";
 import type { HistoryOrder } from "../../../../protocol/history-order.ts";
 import {
@@ -10,7 +10,7 @@ import {
 } from "../../../../protocol/workflow-history.ts";
 import type { Replay } from "../replay/replay.ts";
 
-/** Until the run ends, only those count that a scope or rollback should have undone. */
+/** Unless the run ends now, returns only the calls that a scope or rollback should have undone. */
 export function setAsideIn(
   { order, scopes, calls, undos, wasRetried }: Replay,
   endsRun: boolean,
@@ -47,8 +47,8 @@ export function keptWithUndo({ events, kept }: HistoryOrder): CallEvent[] {
 }
 
 /**
- * The last events of the calls that may have acted and have an undo, and that a retry has repeated
- * with their keys, if neither they nor their undos have a record since.
+ * The last event of each repeated call that is in doubt, has an undo, and has not been reached
+ * again: neither the call nor its undo has an event since the retry.
  */
 function unreached(events: readonly HistoryEvent[]): CallEvent[] {
   const latest = new Map<string, CallEvent>();
@@ -69,7 +69,7 @@ function unreached(events: readonly HistoryEvent[]): CallEvent[] {
   return [...owed.values()];
 }
 
-/** The starts of open and failed children, which may have finished steps, that replays skip. */
+/** The skipped `begun` events of open and failed children. Those may have finished steps. */
 function skippedChildren({ events, applied }: HistoryOrder): CallEvent[] {
   const starts = new Map<string, CallEvent>();
   for (const [place, event] of events.entries()) {

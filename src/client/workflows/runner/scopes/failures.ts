@@ -1,5 +1,5 @@
 /**
- * The errors that a run's code has received, and what a retry must skip to repeat their calls. The
+ * The errors that a run's code has received, and what a plain retry must skip to repeat their calls. The
  * items of a map are independent, so each is judged on its own, by the same rules as the run.
  */
 import { must } from "../../../../base/assert.ts";
@@ -13,10 +13,11 @@ export interface Failure {
   readonly isFinal: boolean;
 }
 
-export interface RetryPlan {
+export interface PlainRetry {
+  /** The places of the failures to repeat. */
   readonly skips: readonly number[];
   /** The code has made calls since the failure. Their records may or may not depend on it. */
-  readonly isDoubtful: boolean;
+  readonly hasLaterCalls: boolean;
 }
 
 /** What the run's own code, or that of one item, has received. */
@@ -33,14 +34,14 @@ class Received {
     return this.errorsCount > 0 || this.hasRolledBack;
   }
 
-  planRetry(origin: Failure | undefined, callsCount: number): RetryPlan | undefined {
+  planRetry(origin: Failure | undefined, callsCount: number): PlainRetry | undefined {
     const last = this.all.flatMap((each) => (each.callsCount === callsCount ? each.failure : []));
     // Code that throws an error of its own after a rollback has caught one too.
     const hasGivenUp = this.hasRolledBack && this.errorsCount > 0 && last.length === 0;
     if (origin?.isFinal ?? hasGivenUp) return undefined;
     const repeated = [...last.filter(({ isFinal }) => !isFinal), ...(origin ? [origin] : [])];
     const skips = [...new Set(repeated.flatMap(({ places }) => places))];
-    return { skips, isDoubtful: origin !== undefined && !last.includes(origin) };
+    return { skips, hasLaterCalls: origin !== undefined && !last.includes(origin) };
   }
 }
 
@@ -109,7 +110,7 @@ export class Failures {
    * Repeats the call that threw `error`, all that failed after the code's last call, and the failed
    * items of the maps that have not ended.
    */
-  planRetry(error: unknown): RetryPlan | undefined {
+  planRetry(error: unknown): PlainRetry | undefined {
     const plan = this.#ofRun.planRetry(this.of(error), this.#calls.count);
     const ofItems = [...this.#ofItems.keys()].flatMap((map) =>
       map.state === "closed" ? [] : this.#skipsOfItems(map),

@@ -14,6 +14,7 @@ import {
   type Call,
   type CallTree,
   isWork,
+  type ItemQueue,
   type Scope,
   type ScopeOutcome,
 } from "../calls/call-tree.ts";
@@ -26,7 +27,7 @@ import { CallSet } from "../calls/call-index.ts";
 
 export class Scopes {
   readonly losers = new Losers();
-  /** The keys of the scopes that have failed or rolled back since the last retry that named calls. */
+  /** The keys of the scopes that have failed or rolled back since the last `rewind` event. */
   readonly undone = new Set<string | undefined>();
   /** Gives a closed scope's outcome to the code, once the branches of its losers have run. */
   #afterLosers: (() => void) | undefined;
@@ -72,23 +73,24 @@ export class Scopes {
     this.#isCodeOver = true;
   }
 
-  open(ask: Ask & ScopeAsk, outer: Scope, occurrence?: number): Scope {
+  /** An item has the occurrence of its start. */
+  open(ask: Ask & ScopeAsk, outer: Scope, item?: { occurrence: number; queue: ItemQueue }): Scope {
     this.#isUsed = true;
-    return this.#calls.add(ask, outer, occurrence).openScope(ask);
+    return this.#calls.add(ask, outer, item?.occurrence).openScope(ask, item?.queue);
   }
 
-  /** Begins to end a scope. With a value, the finished steps of the `returning` scopes are kept. */
+  /** Begins to end a scope. With a value, the finished steps of the `returning` scopes are not undone. */
   end(scope: Scope, outcome: ScopeOutcome, returning: readonly Scope[] = [scope]): void {
     if (scope.state !== "open") return;
-    const isKept = (undo: Undo): boolean => returning.includes(ownerOf(undo));
-    const kept = new Set("value" in outcome ? this.#undos.within(scope).filter(isKept) : []);
+    const isSpared = (undo: Undo): boolean => returning.includes(ownerOf(undo));
+    const spared = new Set("value" in outcome ? this.#undos.within(scope).filter(isSpared) : []);
     scope.end(outcome);
     this.#watched.add(must(scope.call));
     if ("error" in outcome) this.undone.add(scope.call?.key);
     const stop = this.endedBy(scope).length > 0 ? scope.beginStop() : scope.stop;
     const undoAll = async (): Promise<void> => {
       const childError = await stop?.ended;
-      for (let undo; (undo = this.#nextUndo(scope, kept));) {
+      for (let undo; (undo = this.#nextUndo(scope, spared));) {
         scope.noteUndo();
         await undo.promise;
       }
@@ -278,8 +280,8 @@ export class Scopes {
   }
 
   /** The undos of a closed scope belong to the scope around it. */
-  #nextUndo(scope: Scope, kept?: ReadonlySet<Undo>): Call | undefined {
-    return scope.state === "closed" ? undefined : this.#undos.next(scope, kept);
+  #nextUndo(scope: Scope, spared?: ReadonlySet<Undo>): Call | undefined {
+    return scope.state === "closed" ? undefined : this.#undos.next(scope, spared);
   }
 
   #closeCall(call: Call): void {

@@ -56,7 +56,7 @@ export class Undos {
     return this.#losses;
   }
 
-  /** The undos that have failed, and those that a failure has kept from running. Next one first. */
+  /** The undos that have failed, and those that a failure has prevented from running. Next one first. */
   get owed(): Undo[] {
     return this.stack.filter((undo) => this.#owed.has(undo)).toReversed();
   }
@@ -155,8 +155,8 @@ export class Undos {
   }
 
   /** The call of a scope's next undo: one that is already open, or else a new one for the last. */
-  next(scope: Scope, kept?: ReadonlySet<Undo>): Call | undefined {
-    const isOwn = (undo: Undo): boolean => scope.contains(undo) && kept?.has(undo) !== true;
+  next(scope: Scope, spared?: ReadonlySet<Undo>): Call | undefined {
+    const isOwn = (undo: Undo): boolean => scope.contains(undo) && spared?.has(undo) !== true;
     const open = this.#calls.index.undos.list().find((call) => scope.contains(call));
     const next = open === undefined ? this.within(scope).findLast(isOwn) : this.#undoOf(open);
     if (next === undefined) return undefined;

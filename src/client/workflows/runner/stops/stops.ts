@@ -16,12 +16,14 @@ import { type Call, hasUndo, type Scope, type Stop, stopperOf } from "../calls/c
 import { callText, type ChildAsk } from "../calls/asks.ts";
 import { ChildUndos } from "./child-undos.ts";
 import { Cancelled } from "../../errors.ts";
-import type { CallOutcome, HistoryWriter } from "../history/history-writer.ts";
-import { noteLoss } from "../delivery/leftovers.ts";
+import type { CallOutcome } from "../history/event-encoder.ts";
+import type { HistoryWriter } from "../history/history-writer.ts";
 import { recordedError } from "../calls/recorded-error.ts";
 import type { Replay } from "../replay/replay.ts";
 import type { RunKeys } from "../calls/run-keys.ts";
 import { cancellationBy, isBesideRollback } from "../scopes/scopes.ts";
+import type { AttemptRecorder } from "../work/attempt-recorder.ts";
+import type { DueWork } from "../work/due-work.ts";
 import type { Steps } from "../work/steps.ts";
 import type { TaskStops } from "./task-stops.ts";
 import type { Turns } from "../history/turns.ts";
@@ -36,12 +38,8 @@ interface StopsParts {
   readonly steps: Steps;
   readonly tasks: TaskStops;
   readonly waits: Waits;
-  /** The work that could start now. */
-  due(): readonly Call[];
-  /** The steps whose attempts have ended in this delivery without a record. */
-  readonly unrecorded: ReadonlySet<Call>;
-  /** Opens the calls that a retry has set aside. False if there are none. */
-  maybeAdopt(): Promise<boolean>;
+  readonly work: DueWork;
+  readonly attempts: AttemptRecorder;
   report(error: unknown, call: Call): void;
 }
 
@@ -52,7 +50,7 @@ export class Stops {
   /** When a rollback stops waiting for the steps beside it. */
   untilMs = Infinity;
   readonly #parts: StopsParts;
-  /** The answers to the cancels of children. Each holds until another end or grace arrives. */
+  /** The response to the cancel of each child. Another end of the child, or a shorter grace, outdates it. */
   readonly #answers = new Map<
     Call,
     { state: RunState | undefined; end: RunSignal | undefined; graces: Graces }
@@ -69,20 +67,23 @@ export class Stops {
     return this.#parts.replay.scopes.ending.length > 0 || this.#childUndos?.isWaiting === true;
   }
 
-  /** Works on the run's cancel. Returns whether anything has changed. */
-  async cancel(request: RunSignal): Promise<boolean> {
+  /** Stops the calls of a run that is being cancelled. */
+  stopAll(): Promise<Progress> {
+    const { scopes, calls } = this.#parts.replay;
+    return this.#stopCalls(scopes.endedBy(calls.root, true), () => new Cancelled());
+  }
+
+  /** Call it once {@link stopAll} has ended. It may reopen children instead, to be stopped next. */
+  async recordCancel(request: RunSignal): Promise<void> {
     const { replay, history } = this.#parts;
+    if (await this.#maybeReopenChildren()) return;
     const calls = replay.scopes.endedBy(replay.calls.root, true);
-    const progress = await this.#stopCalls(calls, () => new Cancelled());
-    if (progress !== "ended") return progress === "changed";
-    if ((await this.#parts.maybeAdopt()) || (await this.#maybeReopenChildren())) return true;
     assert(!this.#hasRunningStep(calls), "a cancel is recorded while one of its steps runs");
     this.#reportLostUndos(calls);
     await history.addOfRun(
       { event: "cancel", ...this.#failedChildren(calls), ...this.#unrecorded(calls) },
       request,
     );
-    return true;
   }
 
   /** Works on the scopes that end, and on rollbacks. Returns whether anything has changed. */
@@ -159,12 +160,12 @@ export class Stops {
 
   /** A step that was open before this delivery may have lost its worker. */
   #unrecorded(calls: readonly Call[]): { hasUnrecorded: true } | undefined {
-    const { replay, unrecorded } = this.#parts;
+    const { replay, attempts } = this.#parts;
     const mayHaveActed = (call: Call): boolean =>
       call.type === "step" &&
       call.places.length === 0 &&
       !call.undoesUnfinished &&
-      (call.cause < replay.deliveredCount || unrecorded.has(call));
+      (call.cause < replay.deliveredCount || attempts.hasUnrecorded(call));
     return calls.some(mayHaveActed) ? { hasUnrecorded: true } : undefined;
   }
 
@@ -214,7 +215,7 @@ export class Stops {
     this.#sinceMs.set(stop, sinceMs);
     if (scope.state !== "open" || turns.nowMs >= untilMs) return false;
     this.untilMs = Math.min(this.untilMs, untilMs);
-    return [...steps.running.keys(), ...this.#parts.due()].some(
+    return [...steps.running.keys(), ...this.#parts.work.due()].some(
       (call) => call.scope === scope && isBesideRollback(call),
     );
   }
@@ -255,7 +256,7 @@ export class Stops {
         return this.#recordEnd(call, end);
       // Somebody has retried the child after the code received its error.
       if ((answer?.state ?? end?.type) === "done" && call.state === "closed")
-        await noteLoss(this.#parts, call, "result");
+        await this.#parts.history.noteLoss(call, "result");
       if (end?.type === "cancelled") this.#answers.delete(call);
       else if (answer === undefined || answer.end !== end || answer.graces !== turns.cancelGraces)
         unasked.push(call);

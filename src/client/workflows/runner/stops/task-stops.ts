@@ -11,11 +11,11 @@ import type { Call } from "../calls/call-tree.ts";
 import type { TaskAsk } from "../calls/asks.ts";
 import { graceOf, type Graces } from "../../../../protocol/graces.ts";
 import type { HistoryWriter } from "../history/history-writer.ts";
-import { noteLoss } from "../delivery/leftovers.ts";
 import type { Replay } from "../replay/replay.ts";
 import type { RunKeys } from "../calls/run-keys.ts";
 import { givenUpError, replyIn, stopTask } from "../calls/tasks.ts";
 import type { Turns } from "../history/turns.ts";
+import type { EarlierPushes } from "../work/due-work.ts";
 import type { Waits } from "../work/waits.ts";
 
 interface TaskStopsParts {
@@ -27,7 +27,7 @@ interface TaskStopsParts {
   readonly waits: Waits;
 }
 
-export class TaskStops {
+export class TaskStops implements EarlierPushes {
   readonly #parts: TaskStopsParts;
   /** The shortest grace with which this delivery has stopped each push. */
   readonly #asked = new Map<string, number>();
@@ -45,7 +45,7 @@ export class TaskStops {
     for (const call of tasks) {
       const { ends } = this.#parts.turns;
       if (this.#skipped(call).some((task) => givenUpError(call, ends.get(task.call))))
-        await noteLoss(this.#parts, call, "givenUp");
+        await this.#parts.history.noteLoss(call, "givenUp");
       const signal = this.#endOf(call);
       if (signal === undefined) continue;
       await this.#parts.waits.endStopped(call, signal);

@@ -18,7 +18,8 @@ import { placeOfAtomic } from "../../../resp/request-place.ts";
 import { requestsOfAtomic } from "../calls/call-inputs.ts";
 import type { Call } from "../calls/call-tree.ts";
 import type { AtomicAsk, TaskAsk } from "../calls/asks.ts";
-import type { CallOutcome, HistoryWriter } from "../history/history-writer.ts";
+import type { CallOutcome, EventEncoder } from "../history/event-encoder.ts";
+import type { HistoryWriter } from "../history/history-writer.ts";
 import type { RunKeys } from "../calls/run-keys.ts";
 import { checkTask, pushRequestOf } from "../calls/tasks.ts";
 import type { Turns } from "../history/turns.ts";
@@ -26,6 +27,7 @@ import type { Turns } from "../history/turns.ts";
 interface AtomicParts {
   readonly keeper: SessionKeeper;
   readonly turns: Turns;
+  readonly encoder: EventEncoder;
   readonly history: HistoryWriter;
   readonly keys: RunKeys;
 }
@@ -49,11 +51,11 @@ export class AtomicSteps {
 
   /** Applies and records the group; false if the history is full. Flush the turns first. */
   async apply(call: AtomicCall): Promise<boolean> {
-    const { keeper, turns, history, keys } = this.#parts;
+    const { keeper, turns, encoder, history, keys } = this.#parts;
     const done = this.#outcomeOf(call);
     if (!history.maybeAdmit(call)) return false;
     const requests = await requestsOf(call, this.#parts);
-    const entry = must(history.entry(call, done));
+    const entry = must(encoder.entry(call, done));
     try {
       await turns.writeWith(entry, requests);
       await history.give(entry);
@@ -131,8 +133,8 @@ export class AtomicSteps {
 
   /** Writes the history record of a group whose receipt exists. */
   async #record(call: Call, done: CallOutcome, slot: number): Promise<void> {
-    const { turns, history, keys } = this.#parts;
-    const entry = must(history.entry(call, { ...done, slot }));
+    const { turns, encoder, history, keys } = this.#parts;
+    const entry = must(encoder.entry(call, { ...done, slot }));
     await turns.writeWith(entry, []);
     await this.#expireReceipt(keys.ofCall(call), slot);
     await history.give(entry);

@@ -10,7 +10,8 @@ import type { Call } from "../calls/call-tree.ts";
 import { callText } from "../calls/asks.ts";
 import type { WorkflowValue } from "../../definition.ts";
 import type { EmittingRun, SharedOutput } from "./shared-output.ts";
-import type { Slice, UnwrittenEntries } from "../history/unwritten.ts";
+import type { OutputListener, Slice, UnwrittenEntries } from "../history/unwritten.ts";
+import type { Wakeup } from "./wakeup.ts";
 import { checkValueSize } from "../../value-size.ts";
 
 interface OutputParts {
@@ -19,14 +20,14 @@ interface OutputParts {
   readonly held: SessionHandle;
   readonly unwritten: UnwrittenEntries;
   readonly shared: SharedOutput;
-  readonly writeTurn: () => void;
+  readonly wakeup: Wakeup;
   readonly report: (error: unknown, call: Call) => void;
 }
 
 const accepted = Promise.resolve();
 
 /** The output of one delivery. */
-export class OutputWriter implements EmittingRun {
+export class OutputWriter implements EmittingRun, OutputListener {
   readonly parts: OutputParts;
   #askedAtMs = -Infinity;
   /** The write that it has asked for. */
@@ -39,11 +40,12 @@ export class OutputWriter implements EmittingRun {
 
   constructor(parts: OutputParts) {
     this.parts = parts;
-    parts.unwritten.onOutputWritten = () => {
-      if (this.#state === "turn") this.#state = "idle";
-      if (!this.#isFull) this.#resume();
-      this.schedule();
-    };
+  }
+
+  outputWritten(): void {
+    if (this.#state === "turn") this.#state = "idle";
+    if (!this.#isFull) this.#resume();
+    this.schedule();
   }
 
   take(): string | undefined {
@@ -58,11 +60,11 @@ export class OutputWriter implements EmittingRun {
   }
 
   settle(isWritten: boolean): void {
-    const { unwritten, writeTurn } = this.parts;
+    const { unwritten, wakeup } = this.parts;
     if (this.#isClosed) return;
     this.#state = isWritten || unwritten.outputBytes === 0 ? "idle" : "turn";
     if (isWritten) unwritten.confirm(must(this.#slice));
-    else writeTurn();
+    else wakeup.askNode();
     this.#slice = undefined;
   }
 

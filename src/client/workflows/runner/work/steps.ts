@@ -14,22 +14,24 @@ import { inCallContext, inStepSpan } from "../../../traced-caller.ts";
 import { type Call, stopperOf } from "../calls/call-tree.ts";
 import { callText, type Retries, type StepAsk } from "../calls/asks.ts";
 import { lastAttempt } from "../calls/exhaustion.ts";
-import type { CallOutcome } from "../history/history-writer.ts";
+import type { CallOutcome } from "../history/event-encoder.ts";
 import { recordedError } from "../calls/recorded-error.ts";
 import { withGetter } from "../calls/shared-getter.ts";
 import { AttemptOutput, type OutputWriter } from "./step-output.ts";
+import type { RunKeys } from "../calls/run-keys.ts";
+import type { Turns } from "../history/turns.ts";
+import type { Wakeup } from "./wakeup.ts";
 import { checkValueSize } from "../../value-size.ts";
 
 interface StepsParts {
   readonly caller: Caller;
   readonly id: string;
   readonly held: Abortable;
+  readonly turns: Turns;
+  readonly keys: RunKeys;
   readonly output: OutputWriter;
+  readonly wakeup: Wakeup;
   attempt(holders: readonly Abortable[], timeoutMs: number | undefined): Attempt;
-  keyOf(call: CallName): string;
-  nowMs(): number;
-  /** An attempt has ended. */
-  wake(): void;
   report(error: unknown, call: CallName): void;
 }
 
@@ -84,7 +86,7 @@ export class Steps {
     assert(stopperOf(call) === undefined, "a step starts while it is being stopped");
     const controller = new AbortController();
     const running = {
-      startedAtMs: this.#parts.nowMs(),
+      startedAtMs: this.#parts.turns.nowMs,
       controller,
       wasAborted: false,
       hasEnded: false,
@@ -103,7 +105,7 @@ export class Steps {
 
   /** The first steps among those that run and those about to, as a turn names them. */
   describe(starting: readonly Call[]): RunningStep[] {
-    const nowMs = this.#parts.nowMs();
+    const nowMs = this.#parts.turns.nowMs;
     const calls = [
       ...this.running.keys(),
       ...starting.filter(({ type }) => type === "step" || type === "undo"),
@@ -140,7 +142,7 @@ export class Steps {
       const error = new Error(
         `${callText(call)} was given up: it has ignored its abort signal for ${graceMs} ms (grace)`,
       );
-      const times = { startedAtMs: running.startedAtMs, atMs: this.#parts.nowMs() };
+      const times = { startedAtMs: running.startedAtMs, atMs: this.#parts.turns.nowMs };
       this.#parts.report(error, call);
       this.#end(running, {
         call,
@@ -170,7 +172,8 @@ export class Steps {
     const { wasAborted, output } = running;
     if (this.running.has(ended.call))
       this.#ended.push(wasAborted || output ? { ...ended, wasAborted, output } : ended);
-    this.#parts.wake();
+    if (this.hasResult) this.#parts.turns.resultWaits();
+    this.#parts.wakeup.wake();
   }
 
   async #attempt(call: Call<StepAsk>, running: RunningAttempt): Promise<EndedAttempt> {
@@ -183,7 +186,7 @@ export class Steps {
         ? Promise.resolve()
         : (running.output ??= new AttemptOutput(parts.output, call)).emit(value);
     };
-    const key = typeof call.keyed === "string" ? call.keyed : parts.keyOf(call.keyed ?? call);
+    const key = typeof call.keyed === "string" ? call.keyed : parts.keys.ofCall(call.keyed ?? call);
     const members = { emit, attempt: call.attempts + 1, key };
     const context = withGetter(members, "signal", () => attempt.signal);
     const facts = {
@@ -196,18 +199,18 @@ export class Steps {
     const work = (): unknown => {
       const result = call.work(context);
       // The next step may start, and change the result, before any microtask runs.
-      if (!isThenable(result)) ended = done(call, result, { startedAtMs, atMs: parts.nowMs() });
+      if (!isThenable(result)) ended = done(call, result, { startedAtMs, atMs: parts.turns.nowMs });
       return result;
     };
     try {
       const result = await inStepSpan(parts.caller, facts, () => attempt.run(work));
-      ended ??= done(call, result, { startedAtMs, atMs: parts.nowMs() });
+      ended ??= done(call, result, { startedAtMs, atMs: parts.turns.nowMs });
       if (running.output?.checking !== undefined) await running.output.checking;
       return ended;
     } catch (error) {
       if (error instanceof HandlerTimeout && attempt.timedOut)
         error.message = `${callText(call)} took longer than its timeout of ${call.timeoutMs} ms`;
-      const times = { startedAtMs, atMs: parts.nowMs() };
+      const times = { startedAtMs, atMs: parts.turns.nowMs };
       const happened = failedAttempt(call, error, times);
       return {
         call,
@@ -247,6 +250,11 @@ export function failedAttempt(
   if (isLast) return lastAttempt({ error, ...doubt }, times);
   const untilMs = times.atMs + call.backoff.delayMs(attempts, thrown);
   return { event: "attempt", ...times, error, untilMs, ...doubt };
+}
+
+/** The error of a last attempt reaches the code, or is reported as that of the run. */
+export function isRetried(happened: CallOutcome): boolean {
+  return happened.event === "attempt" && happened.isLast !== true;
 }
 
 function isThenable(value: unknown): boolean {

@@ -24,11 +24,12 @@ import { type Call, signalOf, stopperOf } from "../calls/call-tree.ts";
 import { callText, type ChildAsk, type TaskAsk } from "../calls/asks.ts";
 import { parsed, type WorkflowDefinition, type WorkflowValue } from "../../definition.ts";
 import { exhaustedError, lastAttempt } from "../calls/exhaustion.ts";
-import type { CallOutcome, HistoryWriter } from "../history/history-writer.ts";
-import { noteLoss } from "../delivery/leftovers.ts";
+import type { CallOutcome } from "../history/event-encoder.ts";
+import type { HistoryWriter } from "../history/history-writer.ts";
 import { recordedError } from "../calls/recorded-error.ts";
 import type { Replay } from "../replay/replay.ts";
 import { Replies } from "./replies.ts";
+import type { StartGate } from "./start-gate.ts";
 import type { RunKeys } from "../calls/run-keys.ts";
 import { changeBySchema } from "../calls/schema-change.ts";
 import {
@@ -49,8 +50,7 @@ interface WaitsParts {
   readonly keys: RunKeys;
   readonly report: (error: unknown, call: CallName) => void;
   readonly warn: (text: string) => void;
-  /** False for most calls once the code has failed. */
-  readonly mayBegin: (call: Call) => boolean;
+  readonly gate: StartGate;
 }
 
 /** A wait that can end: by `signal`, or else by its deadline. */
@@ -132,7 +132,7 @@ export class Waits {
   async endStopped(call: Call, signal: RunSignal): Promise<void> {
     if (await this.end({ call, signal, atMs: signal.atMs })) return;
     call.loseResult();
-    await noteLoss(this.#parts, call, "result");
+    await this.#parts.history.noteLoss(call, "result");
   }
 
   /** Records the outcome. False if the history is full. */
@@ -170,7 +170,7 @@ export class Waits {
     if (call.type === "question" && !caller.supports("questions"))
       return replay.overrule(notSupported("questions", "ctx.answer"));
     // A child that the code has not awaited still starts; other waits are dropped at its end.
-    if (call.type === "child" && this.#parts.mayBegin(call)) await this.#beginChild(call);
+    if (call.type === "child" && this.#parts.gate.mayBegin(call)) await this.#beginChild(call);
     if (!("deadline" in call) || replay.end !== undefined) return;
     const untilMs = call.deadline(turns.nowMs);
     await history.add(call, { event: "begun", ...map, ...(untilMs < Infinity && { untilMs }) });
@@ -236,10 +236,10 @@ export class Waits {
   async #outcomeOfTask(call: Call<TaskAsk>, reply: TaskReply): Promise<CallOutcome> {
     const { cancelRequest, nowMs } = this.#parts.turns;
     const outcome = await outcomeOfReply(call, reply);
-    if (reply.givenUpAfterMs !== undefined) await noteLoss(this.#parts, call, "givenUp");
+    if (reply.givenUpAfterMs !== undefined) await this.#parts.history.noteLoss(call, "givenUp");
     else if (outcome.event !== "done" && hasHandlerFinished(reply))
-      await noteLoss(this.#parts, call, "result");
-    // Going back may have taken back the stop. The task is then pushed again.
+      await this.#parts.history.noteLoss(call, "result");
+    // A retry may have skipped the stop. The task is then pushed again.
     const isStopping = (cancelRequest ?? stopperOf(call)) !== undefined;
     const startedAtMs = call.begun?.atMs ?? nowMs;
     if (outcome.event === "done") return outcome;

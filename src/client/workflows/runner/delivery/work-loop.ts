@@ -1,0 +1,296 @@
+/**
+ * Does the new work of a run after its replay, until the run ends or waits.
+ *
+ * The code receives an outcome before its record is durable, which is safe because the code has no
+ * side effects of its own. This file enforces that no step starts, and no group is sent, while a
+ * record that led to it is unwritten. A run that only waits is stored, and offered to the cache.
+ */
+import { assert } from "../../../../base/assert.ts";
+import { TrubaError } from "../../../../base/errors.ts";
+import { limits } from "../../../../base/limits.ts";
+import { microtasksDone } from "../../../../base/time/microtasks.ts";
+import type { RunSignal } from "../../../../protocol/verbs/workflow-fields.ts";
+import { notSupported } from "../../../older-server.ts";
+import { inStepSpan } from "../../../traced-caller.ts";
+import { type Call, stopperOf } from "../calls/call-tree.ts";
+import { unsupportedTask } from "../calls/tasks.ts";
+import { maybeAdopt } from "../retry/adoption.ts";
+import { renamedFailure } from "../retry/renamed-calls.ts";
+import { type AtomicCall, AtomicFailure, isAtomic } from "../work/atomic-step.ts";
+import { failedAttempt, isRetried } from "../work/steps.ts";
+import type { DeliveryParts, RetryParts, WorkParts } from "./delivery-parts.ts";
+import { passedOverError } from "./leftovers.ts";
+
+/** The port to `delivery.ts`, which decides for how long new work may start. */
+export interface Pace {
+  readonly mayStart: boolean;
+  /** The run may have crashed a worker, so it is released after its next steps. */
+  readonly isIsolated: boolean;
+  /** Starts no further work, so that the run is released once its running steps have ended. */
+  drain(): void;
+}
+
+export class WorkLoop {
+  readonly #delivery: DeliveryParts;
+  readonly #parts: WorkParts;
+  readonly #pace: Pace;
+  /** The history ends with a failure, and no step has started since. */
+  #followsFailure = false;
+  #applying: Call[] = [];
+  /** A step has started without a write before it, as the first of a delivery does. */
+  #hasUnnamedSteps = false;
+
+  constructor(delivery: DeliveryParts, parts: WorkParts, pace: Pace) {
+    this.#delivery = delivery;
+    this.#parts = parts;
+    this.#pace = pace;
+  }
+
+  /** The atomic group that is being applied, if any. */
+  get applying(): readonly Call[] {
+    return this.#applying;
+  }
+
+  async run(): Promise<void> {
+    const { held, run, memory, replay, turns, steps, wakeup, report } = this.#delivery;
+    const { atomics, retry } = this.#parts;
+    const { order, deliveredCount } = replay;
+    // An earlier delivery has dealt with the last event, if the run comes from the cache unchanged.
+    const last = memory.records.hasNew ? order.events.at(-1) : undefined;
+    if (last !== undefined && "slot" in last) await atomics.expireLastReceipt(last);
+    this.#followsFailure = order.events.at(-1)?.event === "failed";
+    if (last?.event === "failed" && turns.cancelRequest === undefined) {
+      const text = renamedFailure(replay);
+      if (text !== undefined) report(new Error(text));
+    }
+    for (const call of this.#inDoubt()) if (this.#needsFence(call)) await this.#takeOver(call);
+    if (last?.event === "rewind") await retry?.renewal.noteUnrecorded(deliveredCount - 1);
+    // Force a write, which clears the run's blocked state.
+    if (run.state === "blocked") turns.markStale();
+    for (;;) {
+      held.mustBeHeld();
+      // Callbacks of running steps must not run together with the code's: see `StrayListener`.
+      if (steps.running.size > 0) await microtasksDone();
+      wakeup.reset();
+      if (await this.#advance()) continue;
+      if (await this.#startWork()) continue;
+      if (steps.running.size > 0) await this.#waitForChange(this.#deadlineMs());
+      else if (await this.#leave()) return;
+    }
+  }
+
+  /** The groups and pushes that a previous worker may have sent. */
+  #inDoubt(): AtomicCall[] {
+    const { order } = this.#delivery.replay;
+    const { pushes, work, retry } = this.#parts;
+    const open = pushes
+      .admittedBefore(retry !== undefined)
+      .filter(isAtomic)
+      .filter(({ key }) => order.keptOf(key).length === 0);
+    if (open.length < 2) return open;
+    const startable = work.startable().filter((call) => !retry?.renewal.mayHold(call));
+    return pushes.inDoubt(open, startable);
+  }
+
+  /** No worker sends a call that is being stopped, so one fence serves all later deliveries. */
+  #needsFence(call: AtomicCall): boolean {
+    const { memory, turns } = this.#delivery;
+    if ((turns.cancelRequest ?? stopperOf(call)) === undefined) return true;
+    if (memory.fenced.has(call)) return false;
+    memory.fenced.add(call);
+    return true;
+  }
+
+  async #takeOver(call: AtomicCall): Promise<void> {
+    const { turns } = this.#delivery;
+    const { history, atomics } = this.#parts;
+    await history.addValues();
+    if (turns.hasUnwritten) await turns.flush();
+    this.#applying = [call];
+    await atomics.takeOver(call);
+    this.#applying = [];
+  }
+
+  /** Passes the next outcome to the code, if there is one. */
+  async #advance(): Promise<boolean> {
+    const { replay, turns, steps } = this.#delivery;
+    const { history, attempts, waits, stops, retry } = this.#parts;
+    if (replay.values.hasUnrecorded) await history.addValues();
+    this.#maybeFailExhausted();
+    this.#reportPassedOver();
+    if (retry !== undefined && (await this.#advanceRetry(retry))) return true;
+    const { replies } = waits;
+    if (replies !== undefined && (await replies.advance())) return true;
+    const ended = steps.takeEnded();
+    if (ended !== undefined) {
+      if (this.#pace.isIsolated) this.#pace.drain();
+      await attempts.record(ended);
+      return true;
+    }
+    if (turns.cancelRequest !== undefined) return this.#advanceCancel(turns.cancelRequest);
+    return (await waits.advance()) || (replay.scopes.isUsed && stops.advance());
+  }
+
+  /** A call must get its kept events, or its final idempotency key, before it can start. */
+  async #advanceRetry({ retried, reuse, renewal }: RetryParts): Promise<boolean> {
+    const { replay, turns } = this.#delivery;
+    retried.follow();
+    if (replay.end?.isAbrupt && turns.cancelRequest === undefined) return false;
+    return (await reuse.advance()) || renewal.advance();
+  }
+
+  /** The cancel is recorded only when every call has ended, also those that a retry has set aside. */
+  async #advanceCancel(request: RunSignal): Promise<boolean> {
+    const { replay } = this.#delivery;
+    const { history, stops, retry } = this.#parts;
+    const progress = await stops.stopAll();
+    if (progress !== "ended") return progress === "changed";
+    if (retry !== undefined && (await maybeAdopt(replay, history, retry.retried))) return true;
+    await stops.recordCancel(request);
+    return true;
+  }
+
+  /** Code that has returned still counts on the calls that it has not awaited. */
+  #maybeFailExhausted(): void {
+    const { replay, turns } = this.#delivery;
+    const { error } = replay.exhausted;
+    if (error !== undefined && replay.end?.next !== "failed" && turns.cancelRequest === undefined)
+      replay.overrule(error);
+  }
+
+  #reportPassedOver(): void {
+    const { replay, report } = this.#delivery;
+    const { doubtful } = replay.undos;
+    if (!doubtful.hasPassed) return;
+    const calls = doubtful.takePassed();
+    report(passedOverError(calls), calls[0]);
+  }
+
+  #deadlineMs(): number {
+    const { cancelRequest, knownAtMs } = this.#delivery.turns;
+    const { waits, work, pushes, stops } = this.#parts;
+    const active = cancelRequest === undefined ? waits.active : [];
+    const times = [...work.pending(), ...active].map((call) => pushes.untilMsOf(call));
+    const future = [...times, stops.untilMs].filter((atMs) => atMs > knownAtMs);
+    return future.reduce((first, untilMs) => Math.min(first, untilMs), Infinity);
+  }
+
+  /** Writes what must be durable, and starts the work that is due. False if there was none. */
+  async #startWork(): Promise<boolean> {
+    const { host, held, replay, turns, steps } = this.#delivery;
+    const { history, gate, attempts, work } = this.#parts;
+    const { caller } = host.keeper;
+    const due = this.#pace.mayStart ? work.due() : [];
+    // Below that level, a retry would neither resume an exhausted child nor keep a task's key.
+    if (!caller.supports("exactRetry") && due.some((call) => "failsRun" in call && call.failsRun)) {
+      replay.overrule(notSupported("exactRetry", 'onExhausted "fail"'));
+      return true;
+    }
+    for (const call of due) if (attempts.mustAnnounce(call)) await attempts.announce(call);
+    const isBusy = due.length > 0 || steps.running.size > 0;
+    // Further signals must not keep a run from leaving. The node refuses an end that misses a
+    // cancel.
+    if (!isBusy && (replay.end !== undefined || !this.#pace.mayStart)) return false;
+    const writes = turns.isStale || (isBusy && turns.hasUnwritten);
+    if (writes) {
+      turns.nameRunning(steps.describe(due));
+      await turns.flush();
+      // The response may be older than the loss of the run.
+      held.mustBeHeld();
+    }
+    if (writes || due.length > 0)
+      this.#hasUnnamedSteps = !writes && caller.supports("runningSteps");
+    // After a stall, another worker may own the run and may have recorded these steps.
+    if (due.length > 0 && turns.nowMs - turns.heldAtMs >= host.settings.silenceMs) {
+      turns.markStale();
+      return true;
+    }
+    // The write may have brought a cancel, and the worker may have stopped meanwhile.
+    const starting = writes && due.length > 0 ? work.due() : due;
+    // It has then named steps that do not start.
+    if (starting.length < due.length && steps.isWorking) turns.markStale();
+    if (!this.#pace.mayStart) return writes;
+    assert(starting.length === 0 || !turns.hasUnwritten, "work starts before a record is written");
+    if (starting.length > 0) this.#followsFailure = false;
+    for (const call of starting) {
+      if (!("work" in call) || attempts.mustAnnounce(call)) continue;
+      // Reserve history space for the outcome, or the step would run without being recorded.
+      if (history.maybeAdmit(call)) steps.start(call);
+      else call.loseAttempt();
+    }
+    const atomic = starting.find(isAtomic);
+    if (atomic !== undefined && gate.mayBegin(atomic)) await this.#applyAtomic(atomic);
+    return writes || starting.length > 0;
+  }
+
+  async #applyAtomic(call: AtomicCall): Promise<void> {
+    const { host, run, replay, turns } = this.#delivery;
+    const { atomics, tasks } = this.#parts;
+    const { caller } = host.keeper;
+    if (call.type === "task") {
+      const refusal = unsupportedTask(caller, call);
+      if (refusal !== undefined) return replay.overrule(refusal);
+      if (await tasks.maybeHoldBack(call)) return;
+    }
+    const { id } = run;
+    const startedAtMs = turns.nowMs;
+    const facts = { operation: call.type, destination: call.name, id, attempt: call.attempts + 1 };
+    let isRecorded: boolean;
+    this.#applying = [call];
+    try {
+      isRecorded = await inStepSpan(caller, facts, () => atomics.apply(call));
+    } catch (error) {
+      if (!(error instanceof AtomicFailure)) throw error;
+      isRecorded = await this.#recordRefusal(call, error.cause, startedAtMs);
+    }
+    this.#applying = [];
+    if (!isRecorded) replay.calls.close(call);
+  }
+
+  /** An atomic group does not wait like a task, since it may be larger than its queue. */
+  #recordRefusal(call: AtomicCall, cause: unknown, startedAtMs: number): Promise<boolean> {
+    const { turns, report } = this.#delivery;
+    const { history, pushes } = this.#parts;
+    const isRetryable = cause instanceof TrubaError && cause.retryable;
+    if (isRetryable && cause.code === "QUEUEFULL" && call.type === "task")
+      return pushes.postpone(call, cause);
+    const happened = failedAttempt(call, cause, { startedAtMs, atMs: turns.nowMs }, !isRetryable);
+    if (isRetried(happened)) report(cause, call);
+    return history.add(call, happened);
+  }
+
+  /** Releases the idle run. Returns false if new signals must be processed first. */
+  async #leave(): Promise<boolean> {
+    const { replay, turns } = this.#delivery;
+    const { work, stops } = this.#parts;
+    const { end } = replay;
+    if (work.due().length > 0) return turns.leave({ next: "release" });
+    const isStopping = turns.cancelRequest !== undefined || (!end?.isAbrupt && stops.isWaiting);
+    if (end === undefined || isStopping || work.pending().length > 0) return this.#wait();
+    return this.#delivery.end.finish(
+      end,
+      this.#followsFailure && turns.records.length === replay.deliveredCount + 1,
+    );
+  }
+
+  #wait(): Promise<boolean> {
+    const { host, held, memory, end } = this.#delivery;
+    const stored = end.wait(this.#deadlineMs());
+    host.cache.offer(held.session, memory, stored);
+    return stored;
+  }
+
+  /** Resolves when a step has ended, or the node should be asked. */
+  async #waitForChange(deadlineMs: number): Promise<void> {
+    const { host, turns, wakeup } = this.#delivery;
+    if (wakeup.reset()) return;
+    const checkMs = this.#hasUnnamedSteps ? limits.stepReportMs : limits.runCheckMs;
+    const delayMs = Math.min(Math.max(1, deadlineMs - turns.nowMs), checkMs);
+    const timer = host.keeper.caller.clock.after(delayMs, () => {
+      // A turn is also a heartbeat, with which a hung step of a closed worker would keep its run.
+      if (!host.isClosed()) wakeup.askNode();
+    });
+    await wakeup.next();
+    timer.cancel();
+  }
+}
