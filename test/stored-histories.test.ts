@@ -7,6 +7,11 @@ import { join } from "node:path";
 import { suite, test } from "node:test";
 import { must } from "../src/base/assert.ts";
 import {
+  violationsOfPlans,
+  violationsOfRetries,
+} from "../src/machines/workflows/retry/retry-invariants.ts";
+import { decodeHistory } from "../src/protocol/workflow-history.ts";
+import {
   type StoredRun,
   rareSample,
   sample,
@@ -21,7 +26,21 @@ const folder = join(import.meta.dirname, "stored");
 for (const file of readdirSync(folder).filter((name) => name.startsWith("histories-")))
   suite(`a stored history of format 1, in ${file} (P10)`, () => {
     const path = join(folder, file);
-    for (const { records, ...shown } of JSON.parse(readFileSync(path, "utf8")) as StoredRun[])
+    const stored = JSON.parse(readFileSync(path, "utf8")) as StoredRun[];
+
+    test("its retries, and those that were possible after any event, satisfy the invariants", () => {
+      for (const { id, records } of stored) {
+        const { events } = decodeHistory(
+          records.map((record) => Buffer.from(JSON.stringify(record))),
+        );
+        const possible = events.flatMap((_, place) =>
+          violationsOfPlans(events.slice(0, place + 1)),
+        );
+        assert.deepEqual([...violationsOfRetries(events), ...possible], [], id);
+      }
+    });
+
+    for (const { records, ...shown } of stored)
       test(`replays the run "${shown.id}" to the same result, and repeats no effect`, async () => {
         await using opened = await sampleWorld();
         const { world, db } = opened;

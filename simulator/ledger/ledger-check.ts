@@ -1,6 +1,6 @@
 /**
- * Checks workflows by their effects on an outside ledger. It uses only the public API, so it runs
- * on any database. docs/inside/simulator.md lists the properties.
+ * Checks workflows by their effects on an outside ledger. The judges use only the public API, so
+ * they run on any database. docs/inside/simulator.md lists the properties.
  */
 import { must } from "../../src/base/assert.ts";
 import type { Truba } from "../../src/client/truba.ts";

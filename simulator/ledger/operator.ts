@@ -7,6 +7,11 @@ import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { delay } from "../../src/base/time/clock.ts";
 import type { SeenRun, Workflows } from "../../src/client/workflows/workflows.ts";
 import { isFinished, isOpenRun } from "../../src/protocol/verbs/workflow-fields.ts";
+import {
+  violationsOfPlans,
+  violationsOfRetries,
+} from "../../src/machines/workflows/retry/retry-invariants.ts";
+import { decodeHistory } from "../../src/protocol/workflow-history.ts";
 import { pick } from "../draws.ts";
 import { Callers } from "./callers.ts";
 import type { Desk } from "./desk.ts";
@@ -72,6 +77,7 @@ export class Operator {
       reports = judgeStops(evidence, this.#ledger, this.#runs);
       next = [...this.#runs.values()].find((run) => !isFinished(run))?.id;
     }
+    await this.#judgePlanner();
     judgeRetries(evidence, this.#ledger);
     judgeMaps(evidence, this.#ledger, this.#runs);
     await this.#callers.judge(this.#ledger, this.#runs);
@@ -79,6 +85,25 @@ export class Operator {
       evidence.violate("a signal after a cancel is dropped", id);
     for (const report of reports) evidence.count(`effects reported as ${report}`);
     for (const { state } of this.#runs.values()) evidence.count(`runs ${state}`);
+  }
+
+  /** Checks the retries that each run has had, and those that it could have had instead. */
+  async #judgePlanner(): Promise<void> {
+    const { historyOf } = this.#desk;
+    if (historyOf === undefined) return;
+    for (const { workflow, id } of this.#runs.values()) {
+      const records = await this.#ask(() => historyOf(workflow, id));
+      if (records instanceof TrubaError) continue;
+      const { events } = decodeHistory(records);
+      const beforeRetries = events.flatMap(({ event }, place) =>
+        event === "rewind" ? [events.slice(0, place)] : [],
+      );
+      for (const text of [
+        ...violationsOfRetries(events),
+        ...beforeRetries.flatMap(violationsOfPlans),
+      ])
+        this.#evidence.violate("a retry breaks an invariant of the planner", `${id}: ${text}`);
+    }
   }
 
   /** Returns false if the run does not end. */

@@ -1,7 +1,7 @@
 /**
- * The order in which the code receives the events of a history. At first that is the order of
- * their places. A retry takes events out of it. It may *keep* some of those, and a `reuse` note puts
- * them back at the end once the code has made their call again.
+ * The order in which the code receives the events of a history. At first that is the order of their
+ * places. A retry skips events, which takes them out of it. It may keep some of those, and a `reuse`
+ * note puts them back at the end. docs/inside/workflows.md#retry has an example.
  *
  * Every replica runs this while it applies a retry, so a change of its results needs a feature level.
  */
@@ -9,9 +9,9 @@ import { type HistoryEvent, keyOfCall } from "./workflow-history.ts";
 
 export class HistoryOrder {
   readonly events: HistoryEvent[] = [];
-  /** The places of the events that a replay applies, each with that of the record which does so. */
+  /** The places of the applied events, by rank. Each maps to itself, or to its `reuse` note. */
   readonly applied = new Map<number, number>();
-  /** The places of the kept events that wait for their calls, each with its former position. */
+  /** The places of the kept events that are not reused yet, each with its rank among them. */
   readonly kept = new Map<number, number>();
   readonly #keptByCall = new Map<string, number[]>();
 
@@ -27,7 +27,7 @@ export class HistoryOrder {
       this.skip(event.skips);
       this.#keep(event.keeps ?? []);
     } else {
-      // A call that goes on by itself has no use for its kept events.
+      // A call that gets a new event is running again, so its kept events no longer apply.
       if (this.kept.size > 0 && "type" in event) this.skip(this.keptOf(keyOfCall(event)));
       this.applied.set(place, place);
     }
@@ -48,7 +48,7 @@ export class HistoryOrder {
     return this.#keptByCall.get(key)?.filter((place) => this.kept.has(place)) ?? [];
   }
 
-  /** Each retry lists all that stays kept. */
+  /** Each `rewind` event lists all kept events, also those of earlier retries. */
   #keep(places: readonly number[]): void {
     this.kept.clear();
     this.#keptByCall.clear();

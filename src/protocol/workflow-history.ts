@@ -233,9 +233,9 @@ export type Note =
     }
   /** The steps that were open without a record before a retry, as causes by key. They may have acted. */
   | { readonly event: "unrecorded"; readonly causes: Readonly<Record<string, number>> }
-  /** These failed calls may now be about something else, so they get new keys. */
+  /** These calls in doubt may now have other arguments, so they get new idempotency keys. */
   | ({ readonly event: "renew" } & Renewal)
-  /** A cancel takes over these calls, which the code had made before the event at `place`. */
+  /** A cancel opens these calls, which the retry at `place` has set aside. */
   | { readonly event: "adopt"; readonly place: number; readonly calls: readonly string[] }
   | (StopFacts & {
       /** The steps and children that a scope or a rollback was stopping have all ended. */
@@ -254,11 +254,11 @@ export type RunEvent =
   /** The run failed. A later replay skips the records at `skips`, so their calls run again. */
   | { readonly event: "failed"; readonly skips: readonly number[] }
   | (Renewal & {
-      /** The run has gone back to before the event at `place`. The node writes this. */
+      /** A retry with `only` or `from`, whose cut is the event at `place`. The node writes this. */
       readonly event: "rewind";
       readonly place: number;
       readonly skips: readonly number[];
-      /** See `history-order.ts`. */
+      /** The skipped events that are kept, by rank. */
       readonly keeps?: readonly number[];
       /** The keys of the calls that the request has named. */
       readonly named?: readonly string[];

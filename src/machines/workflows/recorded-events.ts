@@ -56,7 +56,7 @@ export function keysIn(event: HistoryEvent): readonly string[] {
   return event.event === "stop" ? event.dropped : [];
 }
 
-/** Checks the fields that going back reads. May throw instead of returning false. */
+/** Checks the fields that every planner reads. May throw instead of returning false. */
 function isWellFormed(event: HistoryEvent): boolean {
   if (event.event === "rewind")
     return !("type" in event) && [event.place, ...event.skips].every(Number.isInteger);

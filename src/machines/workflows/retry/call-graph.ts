@@ -1,7 +1,7 @@
 /**
- * The calls of a history, and when the code made each. A *rank* is a position in the order in which
- * the code has received the events (`history-order.ts`). A call cannot depend on an event whose rank
- * is above its `causeRank`.
+ * The calls of a history, with the ranks of their events and of their causes. A call cannot depend
+ * on an event whose rank is above that of its cause, since the code had already made it by then.
+ * docs/inside/workflows.md#retry defines the terms of this folder.
  */
 import { must } from "../../../base/assert.ts";
 import { HistoryOrder } from "../../../protocol/history-order.ts";
@@ -18,19 +18,24 @@ import { keysIn, qualifiedLabel } from "../recorded-events.ts";
 import type { RunName } from "../run-errors.ts";
 import { MapOrder } from "./map-order.ts";
 
-/** A call, since a retry with `only` or `from` last repeated it. */
+/** One execution of a call. If `only` or `from` repeats the call, a new one begins. */
 export interface GraphCall extends CallName {
   readonly key: string;
-  /** Its events and `started` notes, also those that plain retries have skipped. */
+  /** The places of its events and `started` notes, also of those that a plain retry has skipped. */
   readonly places: number[];
+  /** Its last event. */
   latest?: CallEvent;
   child?: RunName | undefined;
   /** Absent if a worker before version 0.7.0 has recorded the call. */
   cause?: number;
-  /** Without a `cause`, the highest rank that is possible. Infinity if it was not made again. */
+  /**
+   * The rank of its cause. Without a `cause`, the rank before its first event. Infinity if the call
+   * is set aside.
+   */
   causeRank: number;
   /** The rank of its last event, or of the stop that dropped it. Infinity if that is not applied. */
   lastRank: number;
+  /** A stop has ended it without an outcome. */
   isDropped: boolean;
 }
 
@@ -39,12 +44,16 @@ export class CallGraph {
   /** In the order of their first records. */
   readonly calls: readonly GraphCall[];
   readonly maps: MapOrder;
+  /** The places of the events that an earlier retry has kept, and that are not reused yet. */
   readonly kept: ReadonlySet<number>;
-  /** What the worker of a failed run has marked for a plain retry. {@link order} still has it. */
-  readonly marked: ReadonlySet<number>;
-  /** By key: the steps and tasks that a retry has repeated with their keys, and has not reached. */
+  /**
+   * For a failed run: the places that its `failed` event skips. {@link order} still has them. Every
+   * later replay skips them, so a plan must keep those whose calls it does not repeat.
+   */
+  readonly plainSkips: ReadonlySet<number>;
+  /** By call key: the repeated steps and tasks that are in doubt, and have no new event yet. */
   readonly unreached = new Map<string, GraphCall>();
-  /** The keys of the calls whose start some execution has noted, as for `undoUnfinished`. */
+  /** The keys of the calls that have ever had a `started` note, as for `undoUnfinished`. */
   readonly noted = new Set<string>();
   readonly #applied: readonly number[];
   #order: readonly number[];
@@ -53,7 +62,7 @@ export class CallGraph {
   readonly #undone: readonly GraphCall[];
   readonly #byKey = new Map<string, GraphCall>();
   #byLabel: Map<string, GraphCall[]> | undefined;
-  /** For each retry that has repeated finished calls: its place, and that of their first result. */
+  /** For each `rewind` event that has repeated results: its place, and that of the first result. */
   readonly #repeats: { readonly place: number; readonly firstResult: number }[] = [];
   readonly #sharedNames = new Set<string>();
 
@@ -66,7 +75,7 @@ export class CallGraph {
     this.maps = new MapOrder(events);
     this.#order = this.#applied = [...applied.keys()];
     this.kept = new Set(kept.keys());
-    this.marked = new Set(last?.event === "failed" ? last.skips : []);
+    this.plainSkips = new Set(last?.event === "failed" ? last.skips : []);
     this.#ranks = new Map(this.order.map((place, rank) => [place, rank]));
     for (const [place, event] of events.entries()) this.#add(event, place);
     this.#undone = [...this.unreached.values()].filter((call) => this.undoOf(call) !== undefined);
@@ -92,8 +101,8 @@ export class CallGraph {
   }
 
   /**
-   * Ranks the events anew, so that the other items of a map come before these ranks. The cut of a
-   * plan holds only until the next plan has called this.
+   * Moves the events with these ranks after those of the other items of their maps, so that a cut
+   * leaves those items alone. This changes every rank, and so invalidates the previous plan's cut.
    */
   rankLast(ranks: readonly number[]): void {
     if (this.maps.items.size === 0) return;
@@ -162,7 +171,7 @@ export class CallGraph {
     return this.#byKey.get(keyOfCall(undoOfCall(call)));
   }
 
-  /** From the inside out. */
+  /** The scopes around a call, from the inside out. */
   scopesOf(call: GraphCall): GraphCall[] {
     const scopes = new Set([call]);
     for (const { latest } of scopes)
@@ -172,13 +181,13 @@ export class CallGraph {
     return [...scopes].slice(1);
   }
 
-  /** Whether an earlier retry has repeated a finished call before this one, but not this one. */
+  /** Whether a retry after this call's last event has repeated a result from before that event. */
   followsRepeat({ places }: GraphCall): boolean {
     const last = must(places.at(-1));
     return this.#repeats.some(({ place, firstResult }) => firstResult < last && last < place);
   }
 
-  /** Whether only the order of the calls tells this one from another. */
+  /** Whether another call has the same type and name, so that only their order distinguishes them. */
   sharesName({ type, name }: CallName): boolean {
     return this.#sharedNames.has(`${type} ${name}`);
   }
@@ -203,17 +212,17 @@ export class CallGraph {
     }
   }
 
-  /** A scope stays for as long as a call in it does. */
+  /** Ends the executions that this retry repeats. A scope remains, since its calls may be kept. */
   #forgetRepeated(
     { skips, keeps, renews }: Extract<HistoryEvent, { event: "rewind" }>,
     at: number,
   ): void {
     const kept = new Set(keeps);
-    const gone = new Set(skips.filter((place) => !kept.has(place)));
-    const results = [...gone].filter((place) => isResult(must(this.events[place])));
+    const repeated = new Set(skips.filter((place) => !kept.has(place)));
+    const results = [...repeated].filter((place) => isResult(must(this.events[place])));
     if (results.length > 0) this.#repeats.push({ place: at, firstResult: lowest(results) });
     for (const call of this.#byKey.values()) {
-      if (call.type === "scope" || !gone.has(must(call.places.at(-1)))) continue;
+      if (call.type === "scope" || !repeated.has(must(call.places.at(-1)))) continue;
       this.#byKey.delete(call.key);
       if (call.type === "step" || call.type === "task") this.unreached.set(call.key, call);
     }
@@ -223,8 +232,8 @@ export class CallGraph {
   #rank(call: GraphCall): void {
     const { cause, places } = call;
     const causeRank = cause === undefined ? Infinity : cause < 0 ? -1 : this.rankOf(cause);
-    const isWaiting = places.some((place) => this.kept.has(place));
-    call.causeRank = Math.min(isWaiting ? Infinity : causeRank, this.firstRankOf(call) - 1);
+    const isSetAside = places.some((place) => this.kept.has(place));
+    call.causeRank = Math.min(isSetAside ? Infinity : causeRank, this.firstRankOf(call) - 1);
     call.lastRank = this.rankOf(must(places.at(-1)));
   }
 }

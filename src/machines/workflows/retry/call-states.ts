@@ -49,6 +49,7 @@ export class RunCallStates {
     return end === undefined ? "open" : isFailure(end) ? "failed" : "done";
   }
 
+  /** A cancel by an operator, or by an earlier `from`, is not a stop of this run. */
   isStopped(call: GraphCall): boolean {
     if (call.child === undefined) return false;
     const child = this.childOf(call);
@@ -71,7 +72,7 @@ export class RunCallStates {
     return child === undefined || (child.state === "cancelled" && !child.extension.isReplaceable);
   }
 
-  /** Whether a repeated call gets a new key or child id. One that may have acted keeps its key. */
+  /** Whether a repeated call gets a new idempotency key or child id. A call in doubt does not. */
   isRenewed(call: GraphCall, { mode }: RetryPlan): boolean {
     if (mode === "plain" || !hasEffect(call)) return mode !== "plain" && call.type === "undo";
     const child = this.childOf(call);
@@ -83,8 +84,8 @@ export class RunCallStates {
   }
 
   /**
-   * Whether the retried run must go to a worker with rules 3, which keeps results and the keys of
-   * tasks. A released request must work with older workers alone, if they have made its calls.
+   * Whether the retried run must go to a worker with rules 3, which can reuse events and pushes a
+   * task again with the same key. If older workers have recorded the calls, there may be no other.
    */
   needsRules3({ mode, named, repeated, kept }: RetryPlan): boolean {
     if (this.run.extension.needsRules3 || mode === "only" || kept.length > 0) return true;

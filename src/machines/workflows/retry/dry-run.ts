@@ -18,7 +18,7 @@ import { checkedRewind } from "./rewind.ts";
 import type { RunRow } from "../run-row.ts";
 import { type RunTables, nameOf } from "../run-tables.ts";
 
-/** What happens to the calls of one run: they follow a plan, or the run is replaced, or either. */
+/** One run in the list. Its calls follow `plan`, or a new child replaces it, or either may happen. */
 interface Visit {
   readonly states: RunCallStates;
   readonly plan: RetryPlan | undefined;
@@ -126,7 +126,7 @@ function fatesOf({ states, plan, replaced }: Visit): Map<GraphCall, Fate> {
   for (const call of [...plan.repeated, ...states.graph.unreached.values()]) {
     if (states.run.cancelRequested && call.type !== "undo") continue;
     if (call.type === "item") continue;
-    // Going back skips an undo together with its call.
+    // `only` and `from` skip an undo together with its call, and do not run it again.
     if (call.type === "scope" || (call.type === "undo" && plan.mode !== "plain")) continue;
     const mayChange =
       replaced !== undefined ||
@@ -147,7 +147,7 @@ function fatesOf({ states, plan, replaced }: Visit): Map<GraphCall, Fate> {
   return fates;
 }
 
-/** The calls before the cut that go on as they would after a plain retry. */
+/** Adds the calls before the cut that the `failed` event skips. They run again after any retry. */
 function addResumed(states: RunCallStates, plan: RetryPlan, fates: Map<GraphCall, Fate>): void {
   const plain = planPlain(states.graph, states);
   const planned = new Set([...plan.repeated, ...plan.kept]);

@@ -1,10 +1,10 @@
 /**
- * Decides what going back skips at feature level 3; `retry-plan.ts` has the later rules. Every
- * replica runs this while it applies the log, so its results must not change.
+ * The planner of `from` at feature level 3; `retry-plan.ts` has the later one. Logs of that level
+ * replay through it, so its results must not change.
  *
- * The history is cut before the first event of the named call. The events before that are a history
- * that the run once had, so they replay. A call with events on both sides begins anew: its earlier
- * events gave nothing to the code, and are skipped too.
+ * It knows no causes and keeps nothing: the cut is the place of the target's first event, and every
+ * call with a later event is repeated. The earlier events of such a call gave nothing to the code,
+ * and are skipped too.
  */
 import {
   type CallEvent,
@@ -20,7 +20,7 @@ import { isOpenRun } from "../../../protocol/verbs/workflow-fields.ts";
 import { keysIn, qualifiedLabel } from "../recorded-events.ts";
 import type { RunName } from "../run-errors.ts";
 
-/** A call, with its events since the run last went back past it. */
+/** A call, with its events since `from` last repeated it. */
 interface RecordedCall extends CallName {
   readonly key: string;
   readonly first: number;
@@ -32,12 +32,12 @@ interface RecordedCall extends CallName {
   child?: RunName | undefined;
 }
 
-export interface RewindPlan {
+export interface Level3Plan {
   readonly cut: number;
   readonly calls: readonly RecordedCall[];
   readonly skips: readonly number[];
   readonly renews: readonly string[];
-  /** The first call that would be kept although its undo has begun. That forbids the plan. */
+  /** The first call whose result would stay although its undo is skipped. That forbids the plan. */
   readonly undone: RecordedCall | undefined;
 }
 
@@ -46,7 +46,7 @@ type ChildState = (child: RunName) => { state: RunState; cancelRequested: boolea
 export class RecordedCalls {
   /** In the order of their first events. */
   readonly calls: readonly RecordedCall[];
-  /** The places that no earlier going back has skipped. */
+  /** The places that no earlier `rewind` event has skipped. */
   readonly #places: number[] = [];
 
   constructor(events: readonly HistoryEvent[]) {
@@ -90,9 +90,7 @@ export class RecordedCalls {
     return exact ? [exact] : this.targets.filter((call) => labelOfCall(call) === from);
   }
 
-  /**
-   * A step that a timeout has aborted is recorded after it, and could not run if that were kept.
-   */
+  /** The timeout of a scope around the call is skipped too, or it would stop the call again. */
   cutBefore(call: RecordedCall): number {
     let cut = call.first;
     let outer = call.latest?.scope;
@@ -104,7 +102,7 @@ export class RecordedCalls {
     return cut;
   }
 
-  plan(cut: number, stateOf: ChildState): RewindPlan {
+  plan(cut: number, stateOf: ChildState): Level3Plan {
     const isSkipped = ({ type, last, events, child }: RecordedCall): boolean =>
       last >= cut ||
       // An open scope gets a new deadline. A stop that is under way may have cancelled a child.

@@ -71,7 +71,7 @@ export class MapOrder {
     return [...stable, ...dependent];
   }
 
-  /** From the inside out. Any client may write a turn, so scopes may form a cycle. */
+  /** The scopes around a key, from the inside out. Any client may write a turn, so scopes may form a cycle. */
   #pathFrom(key: string): string[] {
     const path = new Set([key]);
     for (const each of path) path.add(this.#outer.get(each) ?? run);

@@ -13,7 +13,7 @@ import { type RetryPlan, hasEffect } from "./retry-plan.ts";
 
 const risk = "if one has made up for the failure, the work is done twice";
 
-/** About the run's own code. A plain retry is refused if that has reacted. */
+/** The warning about the run's own code. A plain retry is refused if that has reacted. */
 export function reactionWarning(states: RunCallStates, plan: RetryPlan): string | undefined {
   const failed = plan.repeated.filter(
     (call) => call.type !== "undo" && call.latest?.event === "error" && call.lastRank < Infinity,
@@ -25,7 +25,7 @@ export function reactionWarning(states: RunCallStates, plan: RetryPlan): string 
   return `after the failure of ${callsText(states, work)}, the code has gone on with ${callsText(states, later)}; the retry does not undo those calls${kept}; ${risk}`;
 }
 
-/** About the code of the ancestors that have received the failure of this child. */
+/** The warning about the code of the ancestors that have received the failure of this child. */
 export function parentWarning(tables: RunTables, failed: RunRow): string | undefined {
   let child = failed;
   for (let parent; child.state === "failed" && (parent = tables.runs.get(child.parent));) {

@@ -65,7 +65,7 @@ export function refusalOfPlainRetry(
   return stuck.isFinal ? advice : storedRefusal("orNewCode", advice.text);
 }
 
-/** The run's state does not allow `from` or `only`. */
+/** A refusal if the run's state does not allow `from` or `only`. */
 export function refusalByState(tables: RunTables, run: RunRow): ErrorOutcome | undefined {
   const { workflow, id } = nameOf(tables, run);
   const refusal = (state: string) => storedRefusal("rewindState", workflow, id, state);
@@ -86,8 +86,8 @@ export function checkedPlan(
     if ("kind" in target) return target;
     const plan = planFrom(graph, states, target);
     if ("mode" in plan) {
-      if (plan.doubt === undefined) return plan;
-      const { call, namesake } = plan.doubt;
+      if (plan.ambiguity === undefined) return plan;
+      const { call, namesake } = plan.ambiguity;
       return storedRefusal(
         "rewindDoubtful",
         name.workflow,
@@ -180,7 +180,10 @@ export function failedCallsOf({ notes }: RunTables, states: RunCallStates): Grap
   );
 }
 
-/** A new child would repeat the finished steps of the former one, at any depth. */
+/**
+ * Refuses a plain retry that would start a removed or cancelled child again, at any depth. The new
+ * child would repeat the finished steps of the former one.
+ */
 function refusalOfLostChild(
   tables: RunTables,
   failed: RunRow,
@@ -203,7 +206,7 @@ function refusalOfLostChild(
   return undefined;
 }
 
-/** Naming a child that has succeeded asks for a new run. */
+/** A child that has succeeded does not count: whoever names it asks for a new run. */
 function lostChildIn({ named }: RetryPlan, states: RunCallStates): GraphCall | undefined {
   return named.find((call) => states.stateOf(call) === "failed" && states.hasLostChild(call));
 }
@@ -225,8 +228,8 @@ function plainPlanOf(tables: RunTables, run: RunRow, plans: PlainPlans) {
 }
 
 /**
- * Follows a failure down to the children that caused it. Returns a run that would fail again, unless
- * the retry has something to repeat. New code may help at any depth.
+ * Follows a failure down to the children that caused it, and returns a run there that a plain retry
+ * cannot help. Returns none if any of those runs has a call to repeat, or has new code.
  */
 function stuckRunOf(
   tables: RunTables,
@@ -280,6 +283,7 @@ function statesOf(tables: RunTables, run: RunRow): RunCallStates | undefined {
   return isExact ? RunCallStates.of(tables, run) : undefined;
 }
 
+/** The refusal of a plain retry that lists the choices, or says why `only` would be refused too. */
 function adviceFor(tables: RunTables, states: RunCallStates): ErrorOutcome | undefined {
   const { graph, run } = states;
   const name = nameOf(tables, run);
@@ -337,10 +341,10 @@ function refusalOfOnly(
   return storedRefusal("onlyUndone", workflow, id, label, target ? shortLabel(states, target) : "");
 }
 
-/** Whether going back to this call would repeat only what has failed or was undone. */
+/** Whether `from` with this target would repeat only what has failed or was undone. */
 function isHarmlessTarget(states: RunCallStates, target: GraphCall): boolean {
   const plan = planFrom(states.graph, states, target);
-  if ("obstacle" in plan || plan.doubt !== undefined) return false;
+  if ("obstacle" in plan || plan.ambiguity !== undefined) return false;
   const finished = plan.repeated.filter((call) => states.stateOf(call) === "done");
   const firstChange = lowest(finished.map(({ lastRank }) => lastRank));
   // Another result of the undone work gives later calls new keys.

@@ -1,11 +1,13 @@
 /**
- * Decides which calls a retry repeats. Every replica runs this while it applies the log, so a change
- * of its results needs a feature level.
+ * The planner: decides which calls a retry repeats, and which it keeps. Every replica runs this
+ * while it applies the log, so a change of its results needs a feature level.
  *
- * `only` and `from` both *cut* the order of the events. Those before the cut are a history that the
- * run once had, so they replay. Each call with a later event is either repeated or kept. A kept call
- * gets its events back when the code makes a call of its name. If it was made before the cut, that
- * is certainly the same call. Otherwise its name must be its own.
+ * `only` and `from` both cut the order of the events. Those before the cut are a history that the
+ * run once had, so they replay. Each call with an event after the cut is either repeated or kept. A
+ * kept call gets its events back when the code makes a call of its name. If its cause is before the
+ * cut, that is certainly the same call. Otherwise no other call may have its name.
+ *
+ * docs/inside/workflows.md#retry has an example, and `retry-invariants.ts` what a plan must satisfy.
  */
 import { must } from "../../../base/assert.ts";
 import { type CallGraph, type GraphCall, lowest } from "./call-graph.ts";
@@ -21,53 +23,70 @@ export interface CallStates {
 
 export interface RetryPlan {
   readonly mode: "plain" | "only" | "from";
+  /** The lowest rank that is skipped. */
   readonly cut: number;
+  /** The calls that the request has named, and those that a named scope or map stands for. */
   readonly named: readonly GraphCall[];
   readonly repeated: readonly GraphCall[];
   readonly kept: readonly GraphCall[];
   /**
-   * With `from`: a parallel `call` that may have acted, and is repeated only because its place after
-   * `namesake` tells it from other calls. Such a request is refused.
+   * With `from`: `call` ran in parallel with the target and may have acted, so it should be kept.
+   * But it was made after `namesake`, which has no name of its own, so its events might go to
+   * another call. Such a request is refused.
    */
-  readonly doubt?: { readonly call: GraphCall; readonly namesake: GraphCall };
+  readonly ambiguity?: { readonly call: GraphCall; readonly namesake: GraphCall };
 }
 
 /** Why there is no plan, and the call that shows it. */
 export interface Obstacle {
   readonly obstacle:
+    /** The call would keep its result, although its undo or stop is skipped. */
     | "undone"
+    /** The call is independent of the target, and its undo has failed. */
     | "undoFailed"
+    /** The call was made after the cut, and another call has its name. */
     | "sharedName"
+    /** A named child or task has not ended. */
     | "running"
+    /** A named child would be resumed, although a repeated result may change its input. */
     | "childInput"
+    /** The map was made after the cut, and its items have no keys. */
     | "indexed"
+    /** A caller has received this answer, which may rest on a repeated call. */
     | "answered";
   readonly call: GraphCall;
 }
 
-/** Repeats the failures that the worker has marked, and those that the code has not received. */
+/**
+ * Repeats the calls whose events the `failed` event skips, the children and tasks whose failures the
+ * code has not received, and the calls between two attempts. It cuts nothing.
+ */
 export function planPlain(graph: CallGraph, states: CallStates): RetryPlan {
-  const isMarked = (call: GraphCall): boolean =>
-    graph.placesOf(call).every((place) => graph.marked.has(place) || isNote(graph, place));
+  const isSkipped = (call: GraphCall): boolean =>
+    graph.placesOf(call).every((place) => graph.plainSkips.has(place) || isNote(graph, place));
   const repeated = graph.calls.filter(
-    (call) => isMarked(call) || isUnreceivedFailure(call, states) || isBetweenAttempts(graph, call),
+    (call) =>
+      isSkipped(call) || isUnreceivedFailure(call, states) || isBetweenAttempts(graph, call),
   );
   return { mode: "plain", cut: graph.order.length, named: [], repeated, kept: [] };
 }
 
+/** Repeats the given calls, and keeps every other call that has an event after the cut. */
 export function planOnly(
   graph: CallGraph,
   states: CallStates,
   given: ReadonlySet<GraphCall>,
 ): RetryPlan | Obstacle {
   const named = namedBy(graph, states, given);
+  // The scopes around a named call must be open again, or the code could not make it.
   const reopened = new Set(named.flatMap((call) => [call, ...graph.scopesOf(call)]));
-  // The failures that a plain retry would repeat must come back as kept ones.
-  const marked = [...graph.marked].filter((place) => reachesCode(graph, place));
+  // The `failed` event may skip further failures. The cut comes before them, so that they are kept.
+  const failures = [...graph.plainSkips].filter((place) => reachesCode(graph, place));
+  // A function, since `rankLast` changes the ranks.
   const changes = (): number[] => [
     ...[...reopened].map(endRankOf),
     ...timeoutRanks(graph, [...reopened]),
-    ...marked.map((place) => graph.rankOf(place)),
+    ...failures.map((place) => graph.rankOf(place)),
   ];
   graph.rankLast(changes());
   const cut = lowest([graph.order.length, ...changes()]);
@@ -78,11 +97,13 @@ export function planOnly(
   return obstacleToOnly(graph, states, plan) ?? plan;
 }
 
+/** Repeats the target and all that may depend on it. Keeps the work that ran in parallel with it. */
 export function planFrom(
   graph: CallGraph,
   states: CallStates,
   target: GraphCall,
 ): RetryPlan | Obstacle {
+  // The target, and the calls in it if it is a scope.
   const own = new Set(
     graph.calls.filter((call) => call === target || graph.scopesOf(call).includes(target)),
   );
@@ -92,66 +113,78 @@ export function planFrom(
   ]);
   const cut = cutBefore(graph, target, own);
   if (typeof cut !== "number") return cut;
+
+  // The code made these calls before it had the target's outcome, or in another item.
   const isInSibling = siblingItemsOf(graph, target);
   const isIndependent = (call: GraphCall): boolean =>
     call.causeRank < endRankOf(target) || isInSibling(call);
   const undone = graph.targets.filter((call) => isUndoneSince(graph, call, cut));
-  const standing = undone.find(
+  // Its effect may still exist, so the call can be neither kept nor repeated.
+  const halfUndone = undone.find(
     (call) =>
       !own.has(call) &&
       isIndependent(call) &&
       ["attempt", "error"].includes(graph.undoOf(call)?.latest?.event ?? ""),
   );
-  if (standing !== undefined) return { obstacle: "undoFailed", call: standing };
-  // A worker before version 0.7.0 may be the only one there is, and it cannot reuse events.
-  const isExact = target.cause !== undefined;
+  if (halfUndone !== undefined) return { obstacle: "undoFailed", call: halfUndone };
+  // A stop that is under way may have cancelled a child before the cut. That is repeated too.
   const affected = graph.calls.filter(
     (call) =>
       own.has(call) ||
       isCut(call, cut) ||
       (!call.isDropped && call.latest?.event === "begun" && states.isStopped(call)),
   );
-  const doubtful = affected.filter(
+
+  // From the first call without a name of its own on, the code may make its calls in another order.
+  const unnamed = affected.filter(
     (call) =>
       !own.has(call) &&
       call.causeRank >= cut &&
       (hasEffect(call) ? graph.sharesName(call) : graph.maps.isIndexed.get(call.key)),
   );
-  const doubtRank = lowest(doubtful.map(({ causeRank }) => causeRank));
-  const limit = Math.min(endRankOf(target), doubtRank);
+  const ambiguousRank = lowest(unnamed.map(({ causeRank }) => causeRank));
+  const isAmbiguous = (call: GraphCall): boolean =>
+    call.causeRank === Infinity ? graph.sharesName(call) : call.causeRank >= ambiguousRank;
+
+  // A worker before version 0.7.0 records no causes, and cannot reuse events.
+  const isExact = target.cause !== undefined;
+  // A call that is set aside has no rank, so the places of the events decide.
   const isParallel = (call: GraphCall): boolean =>
     !own.has(call) &&
     (call.causeRank === Infinity
       ? must(call.places[0]) < must(target.places.at(-1))
       : isExact && isIndependent(call));
-  const isInDoubt = (call: GraphCall): boolean =>
-    call.causeRank === Infinity ? graph.sharesName(call) : call.causeRank >= doubtRank;
+  // Undone work is repeated, so the calls that followed it in its scope may get other arguments.
   const undoneAt = firstRankByScope(undone);
   const followsUndone = (call: GraphCall): boolean =>
     ["", ...graph.scopesOf(call).map(({ key }) => key)].some(
       (scope) => undoneAt.has(scope) && must(undoneAt.get(scope)) <= call.causeRank,
     );
-  const stands = (call: GraphCall): boolean =>
+  const isStillValid = (call: GraphCall): boolean =>
     isParallel(call) &&
     !(states.isStopped(call) || isUndoneSince(graph, call, cut) || followsUndone(call));
   const isInOtherItem = otherItemsThan(graph, target);
+  const lastItemRank = Math.min(endRankOf(target), ambiguousRank);
   const isKept = (call: GraphCall): boolean =>
-    (hasEffect(call) || (call.type === "item" && call.lastRank < limit)) &&
-    stands(call) &&
-    !isInDoubt(call) &&
+    (hasEffect(call) || (call.type === "item" && call.lastRank < lastItemRank)) &&
+    isStillValid(call) &&
+    !isAmbiguous(call) &&
     hasKeepableEvents(graph, call) &&
-    // A failed child has finished work, which a new run would do again.
+    // Failures are repeated. But a failed child has finished work, which a new run would do again.
     (states.stateOf(call) !== "failed" || call.type === "child" || isInOtherItem(call));
   const { repeated, kept } = split(affected, isKept);
-  const call = repeated.find((each) => mayHaveActed(each) && isInDoubt(each) && stands(each));
+
+  const call = repeated.find(
+    (each) => mayHaveActed(each) && isAmbiguous(each) && isStillValid(each),
+  );
   const namesake =
     call &&
-    (graph.sharesName(call) ? call : doubtful.find(({ causeRank }) => causeRank === doubtRank));
+    (graph.sharesName(call) ? call : unnamed.find(({ causeRank }) => causeRank === ambiguousRank));
   const isAffected = new Set(affected);
-  // The failures that the worker has marked for a plain retry must come back as kept ones.
-  const spared = graph.calls.filter(
+  // These are before the cut, but the `failed` event skips them, so they would be repeated too.
+  const failedInOtherItems = graph.calls.filter(
     (each) =>
-      each.places.some((place) => graph.marked.has(place)) &&
+      each.places.some((place) => graph.plainSkips.has(place)) &&
       !isAffected.has(each) &&
       isInOtherItem(each) &&
       hasKeepableEvents(graph, each),
@@ -161,30 +194,31 @@ export function planFrom(
     cut,
     named: [target],
     repeated,
-    kept: [...kept, ...spared],
-    ...(call && { doubt: { call, namesake: must(namesake) } }),
+    kept: [...kept, ...failedInOtherItems],
+    ...(call && { ambiguity: { call, namesake: must(namesake) } }),
   } as const;
   const answered = answerAgainst(graph, plan.repeated);
   return answered === undefined ? plan : { obstacle: "answered", call: answered };
 }
 
-/** The places that a plan takes out of the order, and those of them that it keeps. */
+/** The `skips` and `keeps` of the `rewind` event. The kept events are listed by rank. */
 export function placesOfPlan(
   graph: CallGraph,
   { cut, repeated, kept }: RetryPlan,
 ): { skips: number[]; keeps: number[] } {
   const skips = new Set([...graph.order.slice(cut), ...graph.kept]);
-  // The earlier events of a call gave nothing to the code, except for a scope's timeout.
+  // A repeated call also loses its events before the cut, which gave nothing to the code. A scope's
+  // timeout did, so a scope that timed out before the cut retains its events.
   for (const call of repeated)
     if (lowest(timeoutRanks(graph, [call])) >= cut) for (const at of call.places) skips.add(at);
   const keeps = new Set<number>();
   for (const call of kept) {
     const places = graph.placesOf(call).filter((place) => !isNote(graph, place));
-    // A scope that has ended in time must not run into its old deadline.
+    // A scope that ended in time loses its `begun` event, and so gets a new deadline.
     const losesStart = call.type === "scope" && graph.timeoutOf(call) === undefined;
     for (const place of places)
       if (losesStart && !reachesCode(graph, place)) skips.add(place);
-      else if (skips.has(place) || graph.marked.has(place)) keeps.add(place);
+      else if (skips.has(place) || graph.plainSkips.has(place)) keeps.add(place);
   }
   return {
     skips: [...skips],
@@ -192,6 +226,7 @@ export function placesOfPlan(
   };
 }
 
+/** A child or task has failed, and its end is still a pending signal. */
 export function isUnreceivedFailure(call: GraphCall, states: CallStates): boolean {
   return call.latest?.event === "begun" && !call.isDropped && states.stateOf(call) === "failed";
 }
@@ -200,7 +235,7 @@ export function hasEffect({ type }: GraphCall): boolean {
   return type === "step" || type === "atomic" || type === "child" || type === "task";
 }
 
-/** A failed child may have finished steps, whatever its error is. */
+/** A FatalError means that a step or task has not acted. A failed child may have finished steps. */
 export function mayHaveActed(call: GraphCall): boolean {
   const { type, latest } = call;
   if (latest?.event !== "error" || type === "child") return hasEffect(call);
@@ -208,9 +243,12 @@ export function mayHaveActed(call: GraphCall): boolean {
 }
 
 /**
- * A scope stands for the failed calls in it, and a map for those that have failed its items. An item
- * that has undone work or answered a question since then must not hold back the others. Its calls
- * are named only if no others are left, so that the refusal gives the cause.
+ * Expands the names of `only`. A scope stands for the failed calls in it, and a map for the calls
+ * whose failures have failed its items.
+ *
+ * An item that has undone work or answered a question since its failure cannot be repeated. It is
+ * left out, so that the other items can be. If no other is left, it is included, so that the
+ * refusal names the reason.
  */
 function namedBy(graph: CallGraph, states: CallStates, given: ReadonlySet<GraphCall>): GraphCall[] {
   const answerOn = dependentAnswers(graph);
@@ -246,31 +284,32 @@ function namedBy(graph: CallGraph, states: CallStates, given: ReadonlySet<GraphC
   return graph.targets.filter((call) => named.has(call));
 }
 
-/** Whether the item around a failed call has not got past that failure. */
+/** Whether this failure has failed the item around it, or will. Otherwise the item's code handled it. */
 function hasFailedItem(graph: CallGraph, { key, latest, lastRank }: GraphCall): boolean {
   const end = graph.byKey(graph.maps.itemOf(key))?.latest;
   if (end?.event === "done") return false;
   if (latest?.event === "begun" || lastRank === Infinity) return true;
-  if (end === undefined) return graph.marked.has(must(graph.order[lastRank]));
+  if (end === undefined) return graph.plainSkips.has(must(graph.order[lastRank]));
   return lastRank > (graph.byKey(end.origin)?.causeRank ?? -1);
 }
 
 /**
- * The cut of `from`. It is at the call's first event if no call was made while it ran, and later
- * otherwise, so that the calls made meanwhile stay as they are.
+ * The cut of `from`: between the target's first event and its outcome. It comes right after the last
+ * cause in that range, so that the calls made while the target ran need not be matched by name.
  */
 function cutBefore(
   graph: CallGraph,
   target: GraphCall,
   own: ReadonlySet<GraphCall>,
 ): number | Obstacle {
-  // A step that a timeout has aborted is recorded after it, and could not run if that were kept.
+  // The timeout of a scope around the target is skipped too, or it would stop the target again.
   const latest = lowest([graph.order.length, ...timeoutRanks(graph, graph.scopesOf(target))]);
   const earliest = lowest([latest, ...[...own].map((call) => graph.firstRankOf(call))]);
   const causes = new Set(graph.calls.map(({ causeRank }) => causeRank));
   let cut = target.cause === undefined ? earliest : Math.min(latest, firstOutcomeOf(graph, own));
   while (cut > earliest && !causes.has(cut - 1)) cut--;
-  // A call must not be kept while its undo is skipped.
+  // A call whose undo is skipped must be repeated, so the cut moves before its result. It cannot
+  // move before the target's first event.
   let refused: GraphCall | undefined;
   for (const call of graph.targets.filter(({ lastRank }) => lastRank < cut).sort(lastFirst)) {
     if (own.has(call) || !isUndoneSince(graph, call, cut)) continue;
@@ -280,7 +319,7 @@ function cutBefore(
   return refused === undefined ? cut : { obstacle: "undone", call: refused };
 }
 
-/** Going back within an item must not repeat the failed calls of the other items. */
+/** If the target is in an item: matches the calls of other items, whose failures are not repeated. */
 function otherItemsThan(graph: CallGraph, target: GraphCall): (call: GraphCall) => boolean {
   const itemOf = ({ key }: GraphCall) => graph.maps.itemAt(key);
   if (itemOf(target) === undefined) return () => false;
@@ -288,7 +327,7 @@ function otherItemsThan(graph: CallGraph, target: GraphCall): (call: GraphCall) 
   return (call) => !around.has(itemOf(call));
 }
 
-/** The other items of the maps around the target. A failed one may make calls after its map has ended. */
+/** Matches the calls in the other items of the maps around the target, even after a map has ended. */
 function siblingItemsOf(graph: CallGraph, target: GraphCall): (call: GraphCall) => boolean {
   const around = new Set([target, ...graph.scopesOf(target)].map(({ key }) => key));
   const isSibling = ({ key }: GraphCall): boolean => {
@@ -298,7 +337,7 @@ function siblingItemsOf(graph: CallGraph, target: GraphCall): (call: GraphCall) 
   return (call) => graph.scopesOf(call).some(isSibling);
 }
 
-/** The rank before which these calls have given nothing to the code, and have stopped nothing. */
+/** The lowest rank at which one of these calls has given an outcome to the code, or begun a stop. */
 function firstOutcomeOf(graph: CallGraph, own: ReadonlySet<GraphCall>): number {
   const calls = [...own];
   const keys = new Set(calls.map(({ key }) => key));
@@ -332,8 +371,8 @@ function obstacleToOnly(
     undone: graph.targets.find(
       (call) => isUndoneSince(graph, call, cut) || (states.isStopped(call) && call.lastRank >= cut),
     ),
-    // A finished call that is named keeps neither its result nor its key. Sleeps are matched by
-    // their durations, and a scope has nothing to keep but a timeout.
+    // Three kinds of call may share a name. A finished call that is named has neither a result nor
+    // a key for another call. Sleeps are matched by duration. A scope keeps nothing but a timeout.
     sharedName: graph.targets.find(
       (call) =>
         call.causeRank >= cut &&
@@ -359,7 +398,7 @@ function obstacleToOnly(
   return undefined;
 }
 
-/** An open scope counts too, since it gets a new deadline. */
+/** Whether the call has an event after the cut. An open scope counts too: it gets a new deadline. */
 function isCut({ type, latest, lastRank, isDropped }: GraphCall, cut: number): boolean {
   return lastRank >= cut || (type === "scope" && latest?.event === "begun" && !isDropped);
 }
@@ -375,10 +414,10 @@ function hasKeepableEvents(graph: CallGraph, call: GraphCall): boolean {
   return event !== undefined && event !== "attempt" && event !== "started";
 }
 
-/** A dropped call goes on if the retry skips its stop. */
+/** A call that a stop has dropped counts only if the plain retry skips that stop. */
 function isBetweenAttempts(graph: CallGraph, { latest, isDropped, lastRank }: GraphCall): boolean {
   return (
-    latest?.event === "attempt" && (!isDropped || graph.marked.has(graph.order[lastRank] ?? -1))
+    latest?.event === "attempt" && (!isDropped || graph.plainSkips.has(graph.order[lastRank] ?? -1))
   );
 }
 
@@ -394,7 +433,7 @@ function timeoutRanks(graph: CallGraph, calls: readonly GraphCall[]): number[] {
     .map((scope) => graph.rankOf(graph.timeoutOf(scope) ?? -1));
 }
 
-/** The run's own calls have the scope "". */
+/** The lowest `lastRank` of these calls, by the key of their scope. That of the run is "". */
 function firstRankByScope(calls: readonly GraphCall[]): Map<string, number> {
   return new Map(
     calls.toSorted(lastFirst).map(({ latest, lastRank }) => [latest?.scope ?? "", lastRank]),

@@ -10,7 +10,7 @@ import type { GraphCall } from "./call-graph.ts";
 import { RunCallStates } from "./call-states.ts";
 import { type NamingRetry, checkedPlan, namedCall, refusalByState } from "./retry-check.ts";
 import { type RetryPlan, placesOfPlan, planFrom } from "./retry-plan.ts";
-import { RecordedCalls, type RewindPlan } from "./level-3-plan.ts";
+import { RecordedCalls, type Level3Plan } from "./level-3-plan.ts";
 import { childOf, eventsOf } from "../run-calls.ts";
 import { type NewSignal, dataBytes } from "../run-notes.ts";
 import type { RunRow } from "../run-row.ts";
@@ -21,9 +21,9 @@ type RepeatedCall = Pick<GraphCall, "key" | "latest" | "child">;
 export interface Rewind {
   readonly event: Omit<Extract<HistoryEvent, { event: "rewind" }>, "event" | "atMs">;
   readonly repeated: readonly RepeatedCall[];
-  /** The signals that the repeated waits have received, in that order. */
+  /** The signals that the repeated waits have consumed, in that order. They become pending again. */
   readonly signals: readonly NewSignal[];
-  /** A run that waits for its children stores this, for {@link resumedRewind}. */
+  /** Identifies the request for {@link resumedRewind}, while the run waits for its children. */
   readonly bookmark: number;
   /** These two are absent at feature level 3. */
   readonly states?: RunCallStates;
@@ -43,8 +43,8 @@ export function checkedRewind(
   const rewind =
     refusalByState(tables, run) ??
     ("from" in retry && !hasFeature(tables, "exactRetry")
-      ? checkedByPlace(tables, run, retry.from)
-      : checkedByCause(tables, run, retry)) ??
+      ? checkedAtLevel3(tables, run, retry.from)
+      : checkedAtLevel4(tables, run, retry)) ??
     storedRefusal("rewindUnreadable", workflow, id);
   if ("kind" in rewind) return rewind;
   const signalsCount = run.signalsCount + rewind.signals.length;
@@ -82,12 +82,12 @@ export function resumedRewind(tables: RunTables, run: RunRow): Rewind {
   const { rewindPlace } = run.extension;
   if (rewindPlace < firstTargetBookmark) {
     const recorded = new RecordedCalls(must(eventsOf(tables, run, false)));
-    return byPlace(recorded.plan(rewindPlace, (name) => childOf(tables, run, name)));
+    return rewindOfLevel3(recorded.plan(rewindPlace, (name) => childOf(tables, run, name)));
   }
   const states = must(RunCallStates.of(tables, run));
   const { graph } = states;
   const plan = planFrom(graph, states, must(graph.calls[rewindPlace - firstTargetBookmark]));
-  return byCause(states, must("mode" in plan ? plan : undefined));
+  return rewindOf(states, must("mode" in plan ? plan : undefined));
 }
 
 export function recordOf({ event }: Rewind, atMs: number): Buffer {
@@ -101,7 +101,7 @@ function holdsItems({ count, bytes }: HistorySize, itemsCount: number): boolean 
   );
 }
 
-function checkedByCause(
+function checkedAtLevel4(
   tables: RunTables,
   run: RunRow,
   retry: NamingRetry,
@@ -109,10 +109,10 @@ function checkedByCause(
   const states = RunCallStates.of(tables, run);
   if (states === undefined) return undefined;
   const plan = checkedPlan(tables, states, retry);
-  return "kind" in plan ? plan : byCause(states, plan);
+  return "kind" in plan ? plan : rewindOf(states, plan);
 }
 
-function byCause(states: RunCallStates, plan: RetryPlan): Rewind {
+function rewindOf(states: RunCallStates, plan: RetryPlan): Rewind {
   const { graph } = states;
   const { mode, cut, named, repeated } = plan;
   const { skips, keeps } = placesOfPlan(graph, plan);
@@ -131,7 +131,7 @@ function byCause(states: RunCallStates, plan: RetryPlan): Rewind {
   return { event, repeated, signals: signalsOf(ended), bookmark, states, plan };
 }
 
-function checkedByPlace(
+function checkedAtLevel3(
   tables: RunTables,
   run: RunRow,
   from: string,
@@ -143,12 +143,12 @@ function checkedByPlace(
   const target = namedCall(recorded, name, { label: from });
   if ("kind" in target) return target;
   const plan = recorded.plan(recorded.cutBefore(target), (child) => childOf(tables, run, child));
-  if (plan.undone === undefined) return byPlace(plan);
+  if (plan.undone === undefined) return rewindOfLevel3(plan);
   const undone = labelOfCall(plan.undone).slice(0, 2 * limits.callNameMaxBytes);
   return storedRefusal("rewindUndone", name.workflow, name.id, from, undone);
 }
 
-function byPlace({ cut, calls, skips, renews }: RewindPlan): Rewind {
+function rewindOfLevel3({ cut, calls, skips, renews }: Level3Plan): Rewind {
   const signals = signalsOf(calls.toSorted((a, b) => a.last - b.last));
   return {
     event: { rules: 2, place: cut, skips, renews },

@@ -1,5 +1,5 @@
 /**
- * Applies a retry to a run's history and pending signals. It needs no worker. If going back skips
+ * Applies a retry to a run's history and pending signals. It needs no worker. If `from` repeats
  * open children, the run is suspended until they have undone their steps. Its history stays as it
  * is until then, so that a cancel can still undo everything.
  */
@@ -108,7 +108,7 @@ export class RunRewinds {
       ...repeated.map(({ child }) => child?.id),
       ...openTasks(repeated).map(({ call }) => call),
     ]);
-    // A failed child may have been retried before its parent, and may have expired since.
+    // With `only`, the result of a child stays: it may have been retried alone, and have expired.
     const stays = ({ type, name }: NewSignal): boolean =>
       isFromUser({ type }) || !ends.has(name) || (type === "done" && plan?.mode === "only");
     const pendingSignals = inOrderOfTime([...signals, ...notes.signals(run).filter(stays)]);
@@ -119,6 +119,7 @@ export class RunRewinds {
     this.#wakes.wake(extended(notes.replaceSignals(run, pendingSignals), flags), moment);
   }
 
+  /** These children are resumed, unless the code now starts them with another input. */
   #markReplaceable(run: RunRow, { repeated, event }: Rewind): void {
     const renewed = new Set(event.renews);
     for (const call of repeated) {

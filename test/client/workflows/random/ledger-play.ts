@@ -29,7 +29,8 @@ async function play(plan: Plan): Promise<Evidence> {
   const crashesHandlers = chance(random, 0.5);
   const node = await openNode({ clock });
   const seams = { clock, random, logger: silentLogger };
-  const db = new Truba(new LocalChannel(node, clock, () => Promise.resolve()), seams);
+  const channel = new LocalChannel(node, clock, () => Promise.resolve());
+  const db = new Truba(channel, seams);
   const check = new LedgerCheck();
   const processes: WorkerProcess[] = [];
 
@@ -62,7 +63,14 @@ async function play(plan: Plan): Promise<Evidence> {
   await check.createQueues(db);
   if (!crashesHandlers) check.workOnTasks(db, { clock, mayHaveLost: () => false });
   startWorker();
-  const played = check.play("r", plan, { db, clock, isInstant: true, persist: (send) => send() });
+  const played = check.play("r", plan, {
+    db,
+    clock,
+    isInstant: true,
+    historyOf: async (workflow, id) =>
+      (await channel.call("workflow.history", { workflow, id })).records,
+    persist: (send) => send(),
+  });
   try {
     for (;;) {
       const advanced = clock.advance(500 + clock.monotonicMs() / 4);
