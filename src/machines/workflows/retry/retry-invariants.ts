@@ -49,10 +49,8 @@ const ofEvents: Record<string, (subject: Subject, retry: Retry) => boolean> = {
     !retry.precedesNamedCall(subject.place),
 
   // Otherwise the code would go on with the result of work that has been undone.
-  "a result does not stay if its undo is repeated": ({ event, fate }, retry) =>
-    !isFinishedWork(event) ||
-    fate === "repeated" ||
-    !retry.repeated.has(keyOfCall(undoOfCall(event))),
+  "a result does not stay if its undo is taken back": ({ event, fate }, retry) =>
+    !isFinishedWork(event) || fate === "repeated" || !retry.takesBackUndoOf(event),
 
   "a question that the code has taken, and its answer, are never repeated": ({ event, fate }) =>
     event.event !== "done" || event.question === undefined || fate !== "repeated",
@@ -130,11 +128,10 @@ const recordedStates: CallStates = {
 /** A history before and after one `rewind` event. */
 class Retry {
   readonly isOnly: boolean;
-  /** These four hold the keys of calls. */
+  /** These three hold the keys of calls. */
   readonly named: ReadonlySet<string>;
   readonly renews: ReadonlySet<string>;
   readonly finished: ReadonlySet<string>;
-  readonly repeated: ReadonlySet<string>;
   readonly #events: readonly HistoryEvent[];
   readonly #before: HistoryOrder;
   readonly #after: HistoryOrder;
@@ -159,8 +156,9 @@ class Retry {
           : [];
       },
     );
-    this.finished = this.#keysOf(({ event }) => event.event === "done");
-    this.repeated = this.#keysOf(({ fate }) => fate === "repeated");
+    this.finished = new Set(
+      this.#subjects.flatMap(({ event, key }) => (event.event === "done" ? key : [])),
+    );
     for (const event of events) this.#noteCauses(event);
   }
 
@@ -204,6 +202,17 @@ class Retry {
     return this.#after.keptOf(key).some((other) => other > place);
   }
 
+  /** An undo that only loses its failed attempts is not taken back: it is still due. */
+  takesBackUndoOf(call: CallEvent): boolean {
+    const undo = keyOfCall(undoOfCall(call));
+    return this.#subjects.some(
+      ({ event, key, fate }) =>
+        key === undo &&
+        fate === "repeated" &&
+        (event.event === "done" || this.isSkipped(this.causeOf(key))),
+    );
+  }
+
   hasEverUndone(call: CallEvent): boolean {
     const undo = keyOfCall(undoOfCall(call));
     return this.#events.some((event) => "type" in event && keyOfCall(event) === undo);
@@ -216,10 +225,6 @@ class Retry {
   #fateOf(place: number): Fate {
     if (this.#after.applied.has(place)) return "applied";
     return this.#after.kept.has(place) ? "kept" : "repeated";
-  }
-
-  #keysOf(matches: (subject: Subject) => boolean): Set<string> {
-    return new Set(this.#subjects.filter(matches).map(({ key }) => key));
   }
 
   #noteCauses(event: HistoryEvent): void {

@@ -123,7 +123,7 @@ suite("the invariants of the retry planner", () => {
     error: { name: "Error", message: "" },
   } as const;
   const written: [HistoryEvent[], { skips: number[]; keeps?: number[] }, string][] = [
-    [[step, { ...step, type: "undo", cause: 0 }], { skips: [1] }, "if its undo is repeated"],
+    [[step, { ...step, type: "undo", cause: 0 }], { skips: [1] }, "if its undo is taken back"],
     [[{ ...step, type: "answer", question: "q" }], { skips: [0] }, "are never repeated"],
     [
       [step, { ...step, occurrence: 2, cause: 0 }],
