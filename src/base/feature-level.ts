@@ -13,8 +13,8 @@ export const maxLevel = 5;
 export type Level = 1 | 2 | 3 | 4 | typeof maxLevel;
 
 /**
- * The level that added each feature. A released level never changes. A whole verb or operation
- * states its level in its own row, and appears here only if other code depends on it.
+ * The level that added each feature. A released level never changes. A verb, an operation or a
+ * policy of a queue states its level in its own row, and appears here only if other code depends on it.
  */
 export const featureLevels = {
   /** A dead task or session always has a last error. */
@@ -183,6 +183,11 @@ export type Feature = keyof typeof featureLevels;
 /** Whether a level includes the feature. Version 0.4.0 states no level. */
 export function supports(level: number | undefined, feature: Feature): boolean {
   return (level ?? firstLevel) >= featureLevels[feature];
+}
+
+/** Whether a level is at least `needed`. Either one is the first level if it is not stated. */
+export function reaches(level: number | undefined, needed: number | undefined): boolean {
+  return (level ?? firstLevel) >= (needed ?? firstLevel);
 }
 
 /** The lowest level that has all the features in use, or `undefined` if none is in use. */

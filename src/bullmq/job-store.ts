@@ -3,7 +3,7 @@ import { errorText, hasCode, TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import type { PushEachError } from "../client/queues/push-each-error.ts";
 import type { TaskName } from "../client/queues/queue-options.ts";
-import type { QueueChanges } from "../client/queues/queue-policies.ts";
+import type { QueueChanges } from "../client/queues/queue-settings.ts";
 import type { Queue } from "../client/queues/queue.ts";
 import type { TaskStatus } from "../client/queues/seen-task.ts";
 import type { Records } from "../client/records.ts";

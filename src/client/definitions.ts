@@ -9,23 +9,24 @@ import { limits } from "../base/limits.ts";
 import { present, without } from "../base/present.ts";
 import { refuseSurplus } from "../base/surplus-arguments.ts";
 import { slotOf } from "../slots/slots.ts";
-import type { QueueOrder, QueueSettings } from "../protocol/results/queue-results.ts";
-import { type Int64, policyDefaults } from "../protocol/verbs/requests.ts";
+import type { QueueSettings } from "../protocol/results/queue-results.ts";
+import { policyDefaults } from "../protocol/verbs/queue-policies.ts";
 import { type Duration, optionalMs } from "./duration.ts";
 import { nameGiven, type NamesOf, optionsOf } from "./options.ts";
-import {
-  type KeepDead,
-  policiesOf,
-  policyOptionNames,
-  type Rate,
-} from "./queues/queue-policies.ts";
+import { policiesOf, policyOptionNames } from "./queues/queue-policies.ts";
+import type { QueueOptions } from "./queues/queue-settings.ts";
 import { priorityFields } from "./queues/priority-fields.ts";
-import { rawValues, SchemaValues, type ValueCodec, acceptAll } from "./values.ts";
+import {
+  rawValues,
+  type SchemaOrNone,
+  SchemaValues,
+  type ValueCodec,
+  acceptAll,
+} from "./values.ts";
 import { counterparts, taskCounterparts } from "./counterparts.ts";
 
 /** The input type of a definition without a schema: bytes, text, or a value stored as JSON. */
 export type RawIn = Uint8Array | string | number | boolean | null | object;
-type SchemaOrNone = StandardSchemaV1 | undefined;
 /**
  * The type that is written with a schema, or `Raw` without one. Tests for a member because,
  * without `strict`, `undefined` matches any type.
@@ -45,65 +46,6 @@ export type OutOf<S extends SchemaOrNone> = "~standard" extends keyof S
 export function json<T = unknown>(): StandardSchemaV1<T, T> {
   refuseSurplus("json", 0, arguments);
   return { "~standard": { version: 1, vendor: "truba", validate: acceptAll } };
-}
-
-/** Settings of a queue, for {@link queue}. */
-export interface QueueOptions<
-  S extends SchemaOrNone = undefined,
-  R extends SchemaOrNone = undefined,
-> {
-  /** The schema of tasks. Default: bytes. */
-  readonly schema?: S;
-  /** The schema of results. Workers then store their return values. Default: bytes. */
-  readonly result?: R;
-  /**
-   * The allowed priorities: any signed 64-bit number, or a range. An existing queue gains them by
-   * `create({ alter: true })`. Default: none, so FIFO.
-   */
-  readonly priorities?: "any" | { readonly min: Int64; readonly max: Int64 };
-  /**
-   * Whether the `"lowest"` or `"highest"` priority goes first. Tasks of equal priority go in push
-   * order. Default `"lowest"`.
-   */
-  readonly order?: QueueOrder;
-  /** The maximum number of waiting, delayed and leased tasks (QUEUEFULL). Default: no limit. */
-  readonly maxSize?: number;
-  /** The maximum size of a task, in bytes (PAYLOADTOOLARGE). Default 1 MiB. */
-  readonly maxPayload?: number;
-  /** How long a consumer may hold a task, at least 100 ms. Default 30 s. */
-  readonly lease?: Duration;
-  /** The number of deliveries after which a task is dead; 0 = unlimited. Default 20. */
-  readonly maxDeliveries?: number;
-  /**
-   * How often a task may lose its worker or lease without using up an attempt. The next loss makes
-   * it dead. Default: each counts towards `maxDeliveries`.
-   */
-  readonly maxLosses?: number;
-  /**
-   * Removes the oldest dead tasks, as with `{ for: "7d", count: 1000 }`. Not with `deadLetter`.
-   * Default: all stay.
-   */
-  readonly keepDead?: KeepDead;
-  /**
-   * The queue that dead tasks move to, in the same log entry. `true` = `{name}.dead`, on the same
-   * partition. Default: dead tasks stay.
-   */
-  readonly deadLetter?: string | true;
-  /** How long the dedup id of a push is remembered. Default 5 min. */
-  readonly dedupWindow?: Duration;
-  /** The maximum number of tasks leased at a time, across all consumers. Default: no limit. */
-  readonly concurrency?: number;
-  /** The maximum number of deliveries per period, across all consumers. Default: no limit. */
-  readonly rate?: Rate;
-  /** How long events and results are kept, 1 s to 30 days. Default: none; 1 h with `result`. */
-  readonly keep?: Duration;
-  /** Keeps done tasks with their values, for `keep`, which then defaults to 1 h. Default false. */
-  readonly keepValues?: boolean;
-  /**
-   * How many of the newest events and results are kept, besides those of kept done tasks. From 2 to
-   * a million, which is the default.
-   */
-  readonly maxEvents?: number;
 }
 
 const queueNames: NamesOf<QueueOptions> = {

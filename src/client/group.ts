@@ -14,12 +14,12 @@ import type {
   InOf,
   OutOf,
   QueueDefinition,
-  QueueOptions,
   RawIn,
   RecordDefinition,
   SessionDefinition,
   SessionOptions,
 } from "./definitions.ts";
+import type { QueueOptions } from "./queues/queue-settings.ts";
 import { handleCounts, queueOf, recordsOf, sessionOf, workflowOf } from "./given-definitions.ts";
 import {
   type RecordedOperation,

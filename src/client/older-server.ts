@@ -1,6 +1,6 @@
 /** An older server rejects newer requests as malformed. Replaces that error with upgrade advice. */
 import { TrubaError } from "../base/errors.ts";
-import { type Feature, featureLevels, maxLevel, supports } from "../base/feature-level.ts";
+import { type Feature, featureLevels, maxLevel, reaches, supports } from "../base/feature-level.ts";
 import { limits } from "../base/limits.ts";
 import { hasDedupRule, isLongKey } from "../protocol/push-rules.ts";
 import { type AnyRequest, isSearch } from "../protocol/verbs/requests.ts";
@@ -46,6 +46,9 @@ export function isMalformed(error: unknown): boolean {
 function lackOf(asked: AnyRequest, level: number | undefined): string | undefined {
   for (const [feature, need] of featuresOf(asked))
     if (!supports(level, feature)) return `${need} feature level ${featureLevels[feature]}`;
+  for (const field of verbs[asked.verb].fields)
+    if (field.name in asked.request && !reaches(level, field.level))
+      return `${field.name} needs feature level ${field.level}`;
   return undefined;
 }
 
@@ -72,7 +75,5 @@ function featuresOf({ verb, request }: AnyRequest): [Feature, string][] {
   if (verb === "queue.push" && hasDedupRule(request)) used.push(["dedupRules", "dedupRule needs"]);
   if ("dedup" in request && isLongKey(request.dedup))
     used.push(["longKeys", `a dedup id of more than ${limits.shortKeyMaxBytes} bytes needs`]);
-  for (const { name, feature } of verbs[verb].fields)
-    if (feature !== undefined && name in request) used.push([feature, `${name} needs`]);
   return used;
 }

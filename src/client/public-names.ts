@@ -13,7 +13,6 @@ export {
   type OutOf,
   queue,
   type QueueDefinition,
-  type QueueOptions,
   type RawIn,
   type RecordDefinition,
   records,
@@ -62,7 +61,7 @@ export type {
 export type { DedupRule } from "./queues/dedup-rule.ts";
 export type { EventsOptions, SeenEvent, SeenEvents } from "./queues/queue-events.ts";
 export type { DeadTaskHandler } from "./queues/dead-hooks.ts";
-export type { KeepDead, QueueChanges, Rate } from "./queues/queue-policies.ts";
+export type { KeepDead, QueueChanges, QueueOptions, Rate } from "./queues/queue-settings.ts";
 export type { Queue } from "./queues/queue.ts";
 export type { FoundTask, SeenTask, TaskStatus } from "./queues/seen-task.ts";
 export type {

@@ -27,12 +27,12 @@ import type {
   InOf,
   OutOf,
   QueueDefinition,
-  QueueOptions,
   RawIn,
   RecordDefinition,
   SessionDefinition,
   SessionOptions,
 } from "./definitions.ts";
+import type { QueueOptions } from "./queues/queue-settings.ts";
 import {
   documentOf,
   handleCounts,

@@ -9,6 +9,8 @@ import { isBytes } from "../base/realm.ts";
 import { warnOfSurplus } from "../base/surplus-arguments.ts";
 import { jsonText } from "./json-value.ts";
 
+export type SchemaOrNone = StandardSchemaV1 | undefined;
+
 /** Encodes and decodes values. Both directions throw, or reject with, TrubaError BADVALUE. */
 export interface ValueCodec<In, Out = In> {
   /** Returns the bytes to store. For `isResult`, see {@link jsonText}. */

@@ -4,13 +4,14 @@
  * one. The growth is bounded at the deliveries instead (`sessions/pacing.ts`).
  */
 import { limits } from "../base/limits.ts";
-import { OperationReader, operationCodes } from "./operation.ts";
-import { pushMany, readProfile } from "./queues/operations/push.ts";
-import { readName } from "./queues/operations/queue-admin.ts";
+import { type OperationReader, isGroup, operationCodes, operationsIn } from "./operation.ts";
+import { pushMany, readPushHeader } from "./queues/operations/push.ts";
+import { leasesLayout, readSettleHeader } from "./queues/operations/settle.ts";
+import { heldIdLayout } from "./sessions/session-id.ts";
 import { type SessionRow, isUndelivered } from "./sessions/session-row.ts";
-import { readTurn } from "./sessions/turn-operation.ts";
+import { turnLayout } from "./sessions/turn-operation.ts";
 import type { MachineStack } from "./stack.ts";
-import { readRunTurn } from "./workflows/workflow-bodies.ts";
+import { runTurnLayout } from "./workflows/workflow-bodies.ts";
 
 /**
  * An operation that `ends` frees at least what it adds, and a `small` one is a step towards that.
@@ -21,24 +22,17 @@ export type BegunWork = "ends" | "small" | "advances" | { readonly grows: number
 /** A session's row and index entries take at least this much, beside its records. */
 const sessionBytes = 128;
 
-/** What an encoded operation or group does for a delivered task, session or run. */
+/**
+ * What an operation or group does for a delivered task, session or run. It comes as bytes, since
+ * another node may have forwarded it, and is read with the readers that apply it.
+ */
 export function begunWorkOf(stack: MachineStack, bytes: Buffer): BegunWork {
-  const operation = new OperationReader();
-  const end = operation.open(bytes, 0);
-  if (operation.code !== operationCodes.group) return ofOperation(stack, operation);
-  // A group's operations follow its count.
-  const group = bytes.subarray(operation.at + 2, end);
-  for (const each of operationsIn(group))
-    if (ofOperation(stack, each) !== undefined) return "advances";
-  return passesTasksOn(stack, group) ? "ends" : undefined;
-}
-
-function* operationsIn(bytes: Buffer): Generator<OperationReader> {
-  const operation = new OperationReader();
-  for (let at = 0; at < bytes.length;) {
-    at = operation.open(bytes, at);
-    yield operation;
+  for (const operation of operationsIn(bytes)) {
+    const work = ofOperation(stack, operation);
+    if (!isGroup(bytes)) return work;
+    if (work !== undefined) return "advances";
   }
+  return passesTasksOn(stack, bytes) ? "ends" : undefined;
 }
 
 /** Whether a group only replaces the tasks that it acknowledges by ones that need no more memory. */
@@ -47,21 +41,20 @@ function passesTasksOn({ queues, pressure, values }: MachineStack, group: Buffer
   const added = { count: 0, bytes: 0 };
   for (const operation of operationsIn(group)) {
     const { code } = operation;
-    if (code === operationCodes.queuePushTraced) operation.skip(operation.u8());
-    else if (code !== operationCodes.queuePush && code !== operationCodes.queueAck) return false;
-    added.bytes += readProfile(operation)?.length ?? 0;
-    readName(operation);
     if (code === operationCodes.queueAck) {
-      if (operation.u16() === 0) return false;
+      readSettleHeader(operation);
+      const [first] = leasesLayout.read(operation);
+      if (first === undefined) return false;
       added.count--;
-      added.bytes -= queues.effectOfAck(operation.f64()).freedBytes;
-    } else {
-      const flags = operation.u8();
+      added.bytes -= queues.effectOfAck(first.task).freedBytes;
+    } else if (code === operationCodes.queuePush || code === operationCodes.queuePushTraced) {
+      const { profile, flags } = readPushHeader(operation);
       if ((flags & pushMany) !== 0) return false;
+      // The options and the payload. A large payload alone stays on disk.
       const bytes = operation.end - operation.at;
       added.count++;
-      if (flags !== 0 || bytes < values.minBytes) added.bytes += bytes;
-    }
+      added.bytes += (profile?.length ?? 0) + (flags !== 0 || bytes < values.minBytes ? bytes : 0);
+    } else return false;
   }
   return added.count <= 0 && added.bytes <= 0;
 }
@@ -79,7 +72,7 @@ function ofOperation(stack: MachineStack, operation: OperationReader): BegunWork
       return ofResult(stack, operation);
     case operationCodes.sessionTurn: {
       const session = readSession(stack, operation);
-      const { next, replaces } = readTurn(operation);
+      const { next, replaces } = turnLayout.read(operation);
       if (next === "delete") return "ends";
       return ofSession(session, next === "hold" && !replaces && isLarge(operation));
     }
@@ -95,11 +88,8 @@ function ofOperation(stack: MachineStack, operation: OperationReader): BegunWork
 }
 
 function ofResult({ queues, pressure }: MachineStack, operation: OperationReader): BegunWork {
-  readName(operation);
-  const resultBytes = operation.u32();
-  // The result and the count of leases precede the task's number.
-  operation.skip(resultBytes + 2);
-  const task = operation.f64();
+  const resultBytes = readSettleHeader(operation).detail?.length ?? 0;
+  const task = leasesLayout.read(operation)[0]?.task ?? 0;
   const ofRun = queues.isAwaitedByRun(task) ? "advances" : undefined;
   if (!pressure.has("refusesResults") || pressure.has("diskRefusesResults")) return ofRun;
   const { freedBytes, keptCount, trims } = queues.effectOfAck(task);
@@ -113,7 +103,7 @@ function ofResult({ queues, pressure }: MachineStack, operation: OperationReader
 }
 
 function ofRunTurn(stack: MachineStack, operation: OperationReader): BegunWork {
-  const { number, turn } = readRunTurn(operation);
+  const { number, turn } = runTurnLayout.read(operation);
   const session = stack.sessions.rowOf(number);
   if (session === undefined) return "ends";
   if (turn.next === "done" || turn.next === "cancelled") {
@@ -135,12 +125,11 @@ function isLarge({ bodyStart, end }: OperationReader): boolean {
   return end - bodyStart > limits.smallTurnMaxBytes;
 }
 
-/** Reads a session's id and epoch. */
-function readSession(stack: MachineStack, operation: OperationReader): SessionRow | undefined {
-  operation.skip(operation.u8());
-  const number = operation.f64();
-  operation.f64();
-  return stack.sessions.rowOf(number);
+function readSession(
+  { sessions }: MachineStack,
+  operation: OperationReader,
+): SessionRow | undefined {
+  return sessions.rowOf(heldIdLayout.read(operation).number);
 }
 
 /** Nothing paces the sessions that are still held by the client that has opened them. */

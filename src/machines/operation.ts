@@ -15,6 +15,7 @@ import type { Verb } from "../protocol/verbs/requests.ts";
 import type { Effect, Traits } from "../protocol/verbs/verb-facts.ts";
 import { verbs } from "../protocol/verbs/verbs.ts";
 import { Arenas } from "./arenas.ts";
+import type { ByteWriter } from "./byte-writer.ts";
 
 type OperationTraits = Pick<Traits, "effect" | "level">;
 
@@ -225,12 +226,13 @@ export interface AtomicOperations {
 }
 
 const initialBytes = 16_384;
+const noBytes = Buffer.alloc(0);
 
 /**
  * Builds a sequence of operations in a growing buffer. Bytes returned by {@link take} may be kept
  * until they are released in {@link arenas}; the rest of the arena serves the next sequence.
  */
-export class OperationWriter {
+export class OperationWriter implements ByteWriter {
   readonly arenas = new Arenas();
   #buffer: Buffer = Buffer.allocUnsafeSlow(initialBytes);
   #view = viewOf(this.#buffer);
@@ -384,7 +386,7 @@ export class OperationWriter {
  * applied, so outcomes and notices must copy what they take from it.
  */
 export class OperationReader {
-  buffer: Buffer = Buffer.alloc(0);
+  buffer: Buffer = noBytes;
   code = 0;
   requestIdStart = 0;
   requestIdBytes = 0;
@@ -392,6 +394,15 @@ export class OperationReader {
   bodyStart = 0;
   end = 0;
   at = 0;
+
+  /** A reader of bytes that are not an operation, such as the body of a row. */
+  static over(buffer: Buffer, at = 0, end = buffer.length): OperationReader {
+    const reader = new OperationReader();
+    reader.buffer = buffer;
+    reader.at = reader.bodyStart = at;
+    reader.end = end;
+    return reader;
+  }
 
   /** Opens the operation at `start` and returns its end. Assumes that the batch was validated. */
   open(buffer: Buffer, start: number): number {
@@ -440,4 +451,20 @@ export class OperationReader {
   bytes(count: number): Buffer {
     return this.buffer.subarray(this.skip(count), this.at);
   }
+}
+
+/** Yields each operation of a sequence, and those of a group instead of it. It reuses one reader. */
+export function* operationsIn(bytes: Buffer): Generator<OperationReader> {
+  const operation = new OperationReader();
+  for (let at = 0; at < bytes.length;) {
+    at = operation.open(bytes, at);
+    if (operation.code !== operationCodes.group) yield operation;
+    // Its operations follow its count.
+    else at = operation.bodyStart + 2;
+  }
+}
+
+/** Whether the encoded operation is an atomic group. */
+export function isGroup(operation: Buffer): boolean {
+  return operation[4] === operationCodes.group;
 }

@@ -2,20 +2,24 @@
  * Restricts the operations that add no data by their rank (machines/growth.ts), and still use disk
  * space: a failure stores its text, a delivered task needs rows, and everything fills the log.
  *
- * Operations are judged by their bytes, so a node of any version may have forwarded them.
+ * A node of any version may have forwarded an operation, so it is judged by its bytes. They are read
+ * with the readers that apply it.
  */
+import { must } from "../base/assert.ts";
 import { supports } from "../base/feature-level.ts";
 import {
   type Operation,
-  OperationReader,
+  type OperationReader,
   OperationWriter,
   effectOfCode,
   operationCodes,
+  operationsIn,
 } from "../machines/operation.ts";
 import type { ErrorOutcome } from "../machines/outcome.ts";
 import { nameText, readName } from "../machines/queues/operations/queue-admin.ts";
-import { readNack } from "../machines/queues/operations/settle.ts";
-import { readTurn } from "../machines/sessions/turn-operation.ts";
+import { leasesLayout, readSettleHeader } from "../machines/queues/operations/settle.ts";
+import { heldIdLayout } from "../machines/sessions/session-id.ts";
+import { turnLayout } from "../machines/sessions/turn-operation.ts";
 import type { MachineStack } from "../machines/stack.ts";
 import type { DiskRestriction } from "./proposal-target.ts";
 
@@ -61,13 +65,10 @@ export class DiskAdmission {
     // A repeated request changes nothing, and its client needs the original response.
     if (requestId !== undefined && this.#stack.once.knows(requestId)) return undefined;
     const { outcome, isAtEnd } = this.#restriction;
-    const operation = new OperationReader();
     let onlyReads = true;
-    for (let at = 0; at < bytes.length;) {
-      at = operation.open(bytes, at);
-      if (operation.code === operationCodes.group) at = operation.bodyStart + 2;
-      else if (this.#refuses(operation)) return outcome;
-      else onlyReads &&= effectOfCode(operation.code) === "none";
+    for (const operation of operationsIn(bytes)) {
+      if (this.#refuses(operation)) return outcome;
+      onlyReads &&= effectOfCode(operation.code) === "none";
     }
     return isAtEnd && onlyReads ? outcome : undefined;
   }
@@ -85,16 +86,15 @@ export class DiskAdmission {
 function isCostlyFailure(stack: MachineStack, operation: OperationReader): boolean {
   if (operation.code === operationCodes.queueNack) return isCostlyNack(stack, operation);
   if (operation.code !== operationCodes.sessionTurn) return false;
-  // The session's tag, number and epoch come first.
-  operation.skip(operation.u8() + 16);
-  return readTurn(operation).reason !== "";
+  heldIdLayout.read(operation);
+  return turnLayout.read(operation).reason !== "";
 }
 
 function isCostlyNack({ queues }: MachineStack, operation: OperationReader): boolean {
-  const queue = nameText(readName(operation));
-  const nack = readNack(operation);
+  const header = readSettleHeader(operation);
+  const [queue, nack] = [nameText(header.name), must(header.nack)];
   const hasText = (nack.reason ?? nack.stack ?? nack.traits) !== undefined;
-  const tasks = Array.from({ length: operation.u16() }, () => operation.bytes(16).readDoubleLE());
+  const tasks = leasesLayout.read(operation).map(({ task }) => task);
   // A death is always stored, because its task must not run again.
   if (tasks.some((task) => queues.deliversOnce(queue, task))) return false;
   // A task that returns at once is the next to be delivered, so no further task needs rows.

@@ -10,11 +10,11 @@ import { fromBase64, toBase64 } from "../../src/client/http/base64.ts";
 import {
   queue,
   type QueueDefinition,
-  type QueueOptions,
   records,
   session,
   type RawIn,
 } from "../../src/client/definitions.ts";
+import type { QueueOptions } from "../../src/client/queues/queue-settings.ts";
 import { type Duration, durationMs } from "../../src/client/duration.ts";
 import { slotOf } from "../../src/slots/slots.ts";
 

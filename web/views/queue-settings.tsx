@@ -1,9 +1,11 @@
 /** The settings of a queue, and the form that alters its policies. */
-import { supports } from "../../src/base/feature-level.ts";
+import { reaches } from "../../src/base/feature-level.ts";
 import { sizeText } from "../../src/base/size.ts";
+import { type Policy, policyRows } from "../../src/protocol/verbs/queue-policies.ts";
 import { useFeature, useStatus } from "../node-context.ts";
 import { Action } from "../parts/action.tsx";
 import {
+  type Field,
   type Fields,
   choiceField,
   durationField,
@@ -95,82 +97,24 @@ function AddPriorities({ stats }: { stats: Stats }) {
   );
 }
 
-const detailsOf = (value: number | string | null | undefined, hint: string, required = false) => ({
-  initial: String(value ?? ""),
-  hint,
-  required,
-});
-
+/** A field for each policy that the cluster's level allows. */
 function fieldsOf(stats: Stats, level: number | undefined): Fields {
-  const { leaseMs, dedupMs, ratePeriodMs = 1_000, keepMs } = stats;
-  return {
-    leaseMs: durationField(
-      "Lease",
-      detailsOf(initialDuration(leaseMs), "How long a worker holds a task.", true),
-    ),
-    maxDeliveries: wholeNumberField(
-      "Max deliveries",
-      detailsOf(stats.maxDeliveries, "Deliveries before a task is dead; 0 for no limit.", true),
-    ),
-    ...(supports(level, "taskLosses") && {
-      maxLosses: wholeNumberField(
-        "Max losses",
-        detailsOf(stats.maxLosses, "Lost workers that cost no delivery. If empty, each costs one."),
-      ),
-    }),
-    ...(supports(level, "taskDeaths") && {
-      keepDeadMs: durationField(
-        "Max age of dead tasks",
-        detailsOf(initialDuration(stats.keepDeadMs), "keepDead.for: older ones are deleted."),
-      ),
-      keepDeadCount: wholeNumberField(
-        "Max dead tasks",
-        detailsOf(stats.keepDeadCount, "keepDead.count: the oldest are deleted."),
-      ),
-      onDead: switchField(
-        "Wait for onDead",
-        stats.onDead === true,
-        "Keeps dead tasks for the hook. A worker that has one turns this on.",
-      ),
-    }),
-    deadLetter: wordField("Dead-letter queue", detailsOf(stats.deadLetter, "Dead tasks go there.")),
-    keepMs: durationField(
-      "Keep history",
-      detailsOf(initialDuration(keepMs), "How long to keep results and events, such as 1h."),
-    ),
-    ...(supports(level, "keepValues") && {
-      keepValues: switchField(
-        "Keep done tasks",
-        stats.keepValues === true,
-        "With their payloads, as long as the history or else 1h.",
-      ),
-    }),
-    ...(supports(level, "maxEvents") && {
-      maxEvents: wholeNumberField(
-        "Max events",
-        detailsOf(stats.maxEvents, "The oldest are deleted, except those of kept done tasks."),
-      ),
-    }),
-    maxSize: wholeNumberField(
-      "Max tasks",
-      detailsOf(stats.maxSize, "Further pushes are rejected."),
-    ),
-    maxPayloadBytes: sizeField(
-      "Max payload",
-      detailsOf(stats.maxPayloadBytes, "In bytes, or with a unit: 64KiB."),
-    ),
-    concurrency: wholeNumberField(
-      "Concurrency",
-      detailsOf(stats.concurrency, "Maximum leased tasks across all workers."),
-    ),
-    dedupMs: durationField(
-      "Dedup window",
-      detailsOf(initialDuration(dedupMs), "How long a dedup id is remembered.", true),
-    ),
-    rate: wholeNumberField("Rate limit", detailsOf(stats.rate, "Maximum deliveries per period.")),
-    ratePeriodMs: durationField(
-      "Rate period",
-      detailsOf(initialDuration(ratePeriodMs), "For example 1m.", true),
-    ),
-  };
+  const allowed = policyRows.filter((policy) => reaches(level, policy.level));
+  return Object.fromEntries(
+    allowed.map((policy) => [policy.name, fieldOf(policy, stats[policy.name] ?? policy.default)]),
+  );
+}
+
+function fieldOf({ field, form: { label, hint, isSize } }: Policy, value: unknown): Field<unknown> {
+  const { type, nullable = false } = field.facts;
+  if (type === "switch") return switchField(label, value === true, hint);
+  const details = { hint, required: !nullable };
+  const set = (value ?? undefined) as number | string | undefined;
+  if (type === "duration")
+    return durationField(label, {
+      ...details,
+      initial: initialDuration(set as number | undefined),
+    });
+  const parsed = type !== "count" ? wordField : isSize ? sizeField : wholeNumberField;
+  return parsed(label, { ...details, initial: String(set ?? "") });
 }

@@ -1,7 +1,7 @@
 /** The scenes of sessions and their kinds. */
 import { must } from "../../../src/base/assert.ts";
 import { operationCodes } from "../../../src/machines/operation.ts";
-import { encodeKinds } from "../../../src/machines/sessions/kind-rows.ts";
+import { kindsLayout } from "../../../src/machines/sessions/kind-rows.ts";
 import { kindsOperation } from "../../../src/machines/sessions/session-operation.ts";
 import { type Scene, hourMs, job, large, small, traceparent } from "./scene-log.ts";
 
@@ -53,7 +53,7 @@ export const sessionScenes: Readonly<Record<string, Scene>> = {
     // Only earlier versions write this code.
     log.apply({
       code: operationCodes.sessionKinds,
-      encode: (writer) => encodeKinds(writer, [other]),
+      encode: (writer) => kindsLayout.write(writer, [other]),
     });
     for (const kinds of [[job, other], [{ ...job, delayMs: 7 }]])
       log.apply(kindsOperation(kinds, 2));

@@ -4,7 +4,7 @@ import { limits } from "../../base/limits.ts";
 import { present } from "../../base/present.ts";
 import type { QueueSettings } from "../../protocol/results/queue-results.ts";
 import { optionsOf } from "../options.ts";
-import type { QueueChanges } from "./queue-policies.ts";
+import type { QueueChanges } from "./queue-settings.ts";
 
 /** Throws TrubaError BADVALUE. */
 export function priorityFields({ priorities, order }: QueueChanges, name: string): QueueSettings {

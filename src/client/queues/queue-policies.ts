@@ -1,10 +1,10 @@
 /** Converts the alterable settings of a queue from options to request fields. */
 import { TrubaError } from "../../base/errors.ts";
+import { reaches } from "../../base/feature-level.ts";
 import { present } from "../../base/present.ts";
 import { shown } from "../../base/shown-value.ts";
-import type { QueueOrder } from "../../protocol/results/queue-results.ts";
-import { type Int64, type QueuePolicies, policyDefaults } from "../../protocol/verbs/requests.ts";
-import { verbs } from "../../protocol/verbs/verbs.ts";
+import { type PolicyName, type PolicyRows, policies } from "../../protocol/verbs/queue-policies.ts";
+import type { QueuePolicies } from "../../protocol/verbs/requests.ts";
 import type { Caller } from "../caller.ts";
 import { type Duration, optionalMs } from "../duration.ts";
 import { type NamesOf, optionsOf } from "../options.ts";
@@ -14,22 +14,7 @@ import {
   rateCounterparts,
   taskCounterparts,
 } from "../counterparts.ts";
-
-/**
- * At most `max` deliveries per period. `per` defaults to 1 s, or in `alter` to the current period.
- */
-export interface Rate {
-  readonly max: number;
-  readonly per?: Duration;
-}
-
-/** Limits for the dead tasks of a queue. Those that died first are removed. Give one or both. */
-export interface KeepDead {
-  /** How long a task is kept after its death. Default: no limit. */
-  readonly for?: Duration;
-  /** How many dead tasks are kept. Default: no limit. */
-  readonly count?: number;
-}
+import type { KeepDead, QueueChanges, Rate } from "./queue-settings.ts";
 
 export const keepNames: NamesOf<KeepDead> = {
   for: true,
@@ -37,83 +22,60 @@ export const keepNames: NamesOf<KeepDead> = {
   [counterparts]: keepDeadCounterparts,
 };
 
-/** The settings that `alter` may change; `undefined` keeps a setting, `null` removes it. */
-export interface QueueChanges {
-  /** They must include those that the queue has, which for a FIFO queue is 0. */
-  readonly priorities?: "any" | { readonly min: Int64; readonly max: Int64 };
-  /** Only for a FIFO queue that gains `priorities`. */
-  readonly order?: QueueOrder;
-  readonly maxSize?: number | null;
-  readonly maxPayload?: number | null;
-  readonly lease?: Duration;
-  readonly maxDeliveries?: number;
-  readonly deadLetter?: string | null;
-  readonly dedupWindow?: Duration;
-  readonly concurrency?: number | null;
-  readonly rate?: Rate | null;
-  readonly keep?: Duration | null;
-  readonly keepValues?: boolean;
-  readonly maxEvents?: number | null;
-  readonly maxLosses?: number | null;
-  /** Replaces both limits. */
-  readonly keepDead?: KeepDead | null;
-  /** Set it to false once no worker has that hook any more, so that `keepDead` spares no task. */
-  readonly onDead?: boolean;
-}
+/** The policies that are one option each, by the names of those. */
+export type PlainOptions = {
+  readonly [
+    Name in PolicyName as PolicyRows[Name] extends { option: infer Option extends string }
+      ? Option
+      : never
+  ]: Name;
+};
 
-export const policyOptionNames: NamesOf<QueueChanges> = {
+/** The options that stand for two policies each, or for the priorities. */
+const composedNames = {
   priorities: true,
   order: true,
-  [counterparts]: taskCounterparts,
-  maxSize: "nullable",
-  maxPayload: "nullable",
-  lease: true,
-  maxDeliveries: true,
-  deadLetter: "nullable",
-  dedupWindow: true,
-  concurrency: "nullable",
   rate: "nullable",
-  keep: "nullable",
-  keepValues: true,
-  maxEvents: "nullable",
-  maxLosses: "nullable",
   keepDead: "nullable",
-  onDead: true,
+} as const;
+
+export type OptionName = keyof PlainOptions | keyof typeof composedNames;
+
+const plainOptions = policies.flatMap(({ name, option, field }) =>
+  option === undefined ? [] : { name, option: option as keyof PlainOptions, facts: field.facts },
+);
+
+export const policyOptionNames: NamesOf<QueueChanges> = {
+  ...composedNames,
+  ...(Object.fromEntries(
+    plainOptions.map(({ option, facts }) => [option, facts.nullable ? "nullable" : true]),
+  ) as NamesOf<PlainOptions>),
+  [counterparts]: taskCounterparts,
 };
 
 /** Throws TrubaError BADVALUE for a wrong duration or rate. */
 export function policiesOf(changes: QueueChanges, queue: string): QueuePolicies {
-  const { maxSize, maxPayload, lease, maxDeliveries, deadLetter, dedupWindow } = changes;
-  const { concurrency, rate, keep, keepValues, maxEvents, maxLosses, keepDead, onDead } = changes;
+  const { rate, keepDead } = changes;
   const of = `of queue "${queue}"`;
-  return present({
-    maxSize,
-    maxPayloadBytes: maxPayload,
-    leaseMs: optionalMs(lease, `lease ${of}`),
-    maxDeliveries,
-    deadLetter,
-    dedupMs: optionalMs(dedupWindow, `dedup window ${of}`),
-    concurrency,
-    ...(rate === undefined ? {} : rateOf(rate, `the rate ${of}`)),
-    keepMs: keep === null ? null : optionalMs(keep, `keep ${of}`),
-    keepValues,
-    maxEvents,
-    maxLosses,
-    ...(keepDead === undefined ? {} : keepDeadOf(keepDead, of)),
-    onDead,
+  const plain = plainOptions.flatMap(({ name, option, facts }) => {
+    const given = changes[option];
+    if (given === undefined) return [];
+    const isDuration = facts.type === "duration" && given !== null;
+    return [[name, isDuration ? optionalMs(given as Duration, `${option} ${of}`) : given]];
   });
+  return {
+    ...(Object.fromEntries(plain) as QueuePolicies),
+    ...(rate === undefined ? {} : rateOf(rate, `the rate ${of}`)),
+    ...(keepDead === undefined ? {} : keepDeadOf(keepDead, of)),
+  };
 }
 
 /** The defaults that `create` restores: those that the server knows, and that no worker sets. */
-export function restoredDefaults(caller: Caller): QueuePolicies {
-  const restored = verbs["queue.alter"].fields.filter(
-    ({ name, feature }) => name !== "onDead" && (feature === undefined || caller.supports(feature)),
+export function restoredDefaults({ channel }: Caller): QueuePolicies {
+  const restored = policies.filter(
+    ({ name, level }) => name !== "onDead" && reaches(channel.level, level),
   );
-  return Object.fromEntries(
-    Object.entries(policyDefaults).filter(([policy]) =>
-      restored.some(({ name }) => name === policy),
-    ),
-  );
+  return Object.fromEntries(restored.map((policy) => [policy.name, policy.default]));
 }
 
 function keepDeadOf(keepDead: KeepDead | null, of: string): QueuePolicies {

@@ -49,7 +49,8 @@ import {
   type TaskName,
   taskRequest,
 } from "./queue-options.ts";
-import { policiesOf, policyOptionNames, type QueueChanges } from "./queue-policies.ts";
+import { policiesOf, policyOptionNames } from "./queue-policies.ts";
+import type { QueueChanges } from "./queue-settings.ts";
 import { priorityFields } from "./priority-fields.ts";
 import { createQueue } from "./queue-creation.ts";
 import { Schedules } from "../schedules.ts";

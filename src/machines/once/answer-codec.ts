@@ -11,7 +11,8 @@
 import { must } from "../../base/assert.ts";
 import { supports } from "../../base/feature-level.ts";
 import { limits } from "../../base/limits.ts";
-import { decodeNext, encodeOutcome, type OutcomeCursor } from "../outcome-codec.ts";
+import { OperationReader } from "../operation.ts";
+import { encodeOutcome, storedOutcome } from "../outcome-codec.ts";
 import { type Outcome, recordStatuses } from "../outcome.ts";
 
 const recordKind = 0x20;
@@ -39,7 +40,7 @@ export function encodeStoredOutcome(outcome: Outcome, number: number, level?: nu
 
 /** Returns `undefined` if the operation was applied but its outcome was too large to store. */
 export function decodeStoredOutcome(answer: Buffer, number: number): Outcome | undefined {
-  return answer[0] === tooLargeKind ? undefined : decodeAny({ bytes: answer, at: 0 }, number);
+  return answer[0] === tooLargeKind ? undefined : decodeAny(OperationReader.over(answer), number);
 }
 
 function encodeAny(outcome: Outcome, number: number): Buffer {
@@ -54,17 +55,16 @@ function encodeAny(outcome: Outcome, number: number): Buffer {
   return Buffer.concat([head, ...each]);
 }
 
-function decodeAny(cursor: OutcomeCursor, number: number): Outcome {
-  const kind = must(cursor.bytes[cursor.at], "a stored answer is truncated");
-  if (kind < recordKind) return decodeNext(cursor);
-  cursor.at++;
+function decodeAny(reader: OperationReader, number: number): Outcome {
+  const kind = must(reader.buffer[reader.at], "a stored answer is truncated");
+  if (kind < recordKind) return storedOutcome.read(reader);
+  reader.skip(1);
   if (kind < pushedKind)
     return { kind: "record", status: must(recordStatuses[kind - recordKind]), version: number };
   if (kind === pushedKind) return { kind: "pushed", task: number, duplicate: false };
-  const count = cursor.bytes.readUInt16LE(cursor.at);
-  cursor.at += 2;
+  const count = reader.u16();
   return {
     kind: "group",
-    outcomes: Array.from({ length: count }, (_, index) => decodeAny(cursor, number + 1 + index)),
+    outcomes: Array.from({ length: count }, (_, index) => decodeAny(reader, number + 1 + index)),
   };
 }

@@ -7,15 +7,11 @@ import { canonicalInt64 } from "../../protocol/int64.ts";
 import { oneOfText } from "../../protocol/matched-texts.ts";
 import { checkedAt, featureOfKey, isLongKey } from "../../protocol/push-rules.ts";
 import { truncateReason } from "../../protocol/reason.ts";
-import {
-  type QueuePolicies,
-  type RequestOf,
-  type VerbOf,
-  targetOf,
-} from "../../protocol/verbs/requests.ts";
+import { type RequestOf, type VerbOf, targetOf } from "../../protocol/verbs/requests.ts";
 import { listedStates, reportSteps } from "../../protocol/verbs/queue-fields.ts";
+import { levelOfPolicies } from "../../protocol/verbs/queue-policies.ts";
 import { checkedStack } from "../../protocol/stack.ts";
-import { type Operation, type OperationWriter, operationCodes } from "../operation.ts";
+import { type Operation, type OperationWriter, levelOfCode, operationCodes } from "../operation.ts";
 import { type Owner, writeOwner } from "../owner.ts";
 import { popIsolates, popNamed, popOutlasts } from "./operations/pop.ts";
 import { purgeDead, purgeWaitingOnly } from "./operations/sweep.ts";
@@ -23,7 +19,8 @@ import { writeInt64 } from "./rows/int64.ts";
 import { writeLabel } from "./rows/short-text.ts";
 import { pushBatchOperation, pushOperation } from "./push-operation.ts";
 import { pushAt, pushDelay, pushPriority } from "./operations/push.ts";
-import { encodeRules, hasDeathRules, policyNames, rulesOf } from "./rows/queue-rules.ts";
+import { rulesLayout } from "./rows/queue-rules.ts";
+import { changesLayout } from "./rows/rule-changes.ts";
 import { checkedRules } from "./queue-settings-check.ts";
 import {
   nackAtOnce,
@@ -260,12 +257,12 @@ function writeDetail(writer: OperationWriter, detail: Buffer): void {
 }
 
 function createOperation(request: RequestOf<"queue.create">): Operation {
-  const rules = encodeRules(checkedRules(request));
+  const rules = checkedRules(request);
   const operation = named(request.queue, operationCodes.queueCreate, (writer) => {
     writer.u8(request.ifAbsent === true ? 1 : 0);
-    writer.bytesOf(rules);
+    rulesLayout.write(writer, rules);
   });
-  return needingPolicies(request, operation);
+  return { ...operation, level: levelOfPolicies(request) };
 }
 
 function alterOperation(request: RequestOf<"queue.alter">): Operation {
@@ -276,27 +273,13 @@ function alterOperation(request: RequestOf<"queue.alter">): Operation {
       "BADVALUE",
       "order can be altered only while a fifo queue gains priorities; give those too",
     );
-  let mask = 0;
-  for (const [bit, policy] of policyNames.entries())
-    if (request[policy] !== undefined) mask |= 1 << bit;
-  const rules = encodeRules(
-    checkedRules({ ...request, implementation: implementation ?? "priority" }),
-  );
+  const rules = checkedRules({ ...request, implementation: implementation ?? "priority" });
   const code = setsPriorities ? operationCodes.queueAlterPriorities : operationCodes.queueAlter;
   const operation = named(request.queue, code, (writer) => {
     if (setsPriorities) writer.u8(order === undefined ? 0 : 1);
-    writer.u8(mask < 0x80 ? mask : 0x80 | (mask & 0x7f));
-    if (mask >= 0x80) writer.u8((mask >> 7) & 0xff);
-    writer.bytesOf(rules);
-    if (mask >= 0x8000) writer.u8(mask >> 15);
+    changesLayout.write(writer, { changed: request, rules });
   });
-  return needingIf(setsPriorities, "gainedPriorities", needingPolicies(request, operation));
-}
-
-function needingPolicies(policies: QueuePolicies, operation: Operation): Operation {
-  const keeping = needingIf(policies.keepValues === true, "keepValues", operation);
-  const limiting = needingIf(typeof policies.maxEvents === "number", "maxEvents", keeping);
-  return needingIf(hasDeathRules(rulesOf(policies)), "taskDeaths", limiting);
+  return { ...operation, level: Math.max(levelOfCode(code), levelOfPolicies(request)) };
 }
 
 function cancelOperation(request: RequestOf<"queue.cancel">): Operation {

@@ -21,6 +21,8 @@ import { dead, delayed, leased, taskStates, waiting } from "./rows/delivery-row.
 import { hookLeaseMs } from "./operations/dead-tasks.ts";
 import { taskOfKey } from "./operations/key-rules.ts";
 import { defaultName } from "./operations/queue-admin.ts";
+import { stats } from "../../protocol/verbs/queue-fields.ts";
+import { isShown, policies } from "../../protocol/verbs/queue-policies.ts";
 import { type QueueRules, defaultRules } from "./rows/queue-rules.ts";
 import type { QueueTables } from "./queue-tables.ts";
 import type { QueueState } from "./queue.ts";
@@ -216,37 +218,47 @@ export class QueueReader {
 
   #stats(name: string, queue: QueueState | undefined): QueueStats {
     const next = queue?.next() ?? 0;
-    return {
+    const rules = queue?.rules ?? defaultRules;
+    const { implementation, order, priorityMin, priorityMax } = rules;
+    const values: Partial<QueueStats> = {
       queue: name,
-      ...settingsOf(queue?.rules ?? defaultRules),
+      implementation,
+      order,
+      priorityMin,
+      priorityMax,
       paused: queue?.paused ?? false,
       createdAtMs: queue?.row.createdAtMs ?? 0,
       ...countsOf(queue),
       payloadBytes: queue?.payloadBytes ?? 0,
       nextPushedAtMs: next === 0 ? 0 : this.#tables.tasks.pushedAtMs(this.#tables.tasks.find(next)),
-      ...(queue && this.#optionalStats(queue)),
+      ...(queue && this.#optionalCounts(queue)),
     };
+    return withPolicies(values, rules);
   }
 
-  #optionalStats({ rules, groups, number }: QueueState): Partial<QueueStats> {
-    const { concurrency, rate, ratePeriodMs, keepMs, keepValues } = rules;
-    const { maxLosses, keepDeadMs, keepDeadCount, onDead, maxEvents } = rules;
-    const deadLetters = this.#tables.deadLetters.get(number)?.size;
-    return {
-      ...(concurrency === null ? {} : { concurrency }),
-      ...(rate === null ? {} : { rate, ratePeriodMs }),
-      ...(keepMs === null ? {} : { keepMs }),
-      ...(groups === undefined || groups.count === 0 ? {} : { groups: groups.count }),
-      ...(deadLetters === undefined ? {} : { deadLetters }),
-      ...(keepValues && { keepValues }),
-      ...present({ done: this.#tables.done.byQueue.get(number)?.size }),
-      ...(maxLosses !== null && { maxLosses }),
-      ...(keepDeadMs !== null && { keepDeadMs }),
-      ...(keepDeadCount !== null && { keepDeadCount }),
-      ...(onDead && { onDead }),
-      ...(maxEvents !== null && { maxEvents }),
-    };
+  #optionalCounts({ groups, number }: QueueState): Partial<QueueStats> {
+    return present({
+      groups: groups?.count || undefined,
+      deadLetters: this.#tables.deadLetters.get(number)?.size,
+      done: this.#tables.done.byQueue.get(number)?.size,
+    });
   }
+}
+
+const statsFields = Object.keys(stats).map((name) => ({
+  name: name as keyof QueueStats,
+  policy: policies.find((each) => each.name === name),
+}));
+
+/** Adds the policies that stats show. Responses have the order of the verb's fields. */
+function withPolicies(values: Partial<QueueStats>, rules: QueueRules): QueueStats {
+  const all: Partial<Record<keyof QueueStats, unknown>> = {};
+  for (const { name, policy } of statsFields) {
+    const value =
+      policy !== undefined && isShown(policy, rules) ? rules[policy.name] : values[name];
+    if (value !== undefined) all[name] = value;
+  }
+  return all as QueueStats;
 }
 
 function valueBytes({ payload, result }: PeekedTask | QueueEvent): number {
@@ -259,22 +271,5 @@ function countsOf(queue: QueueState | undefined): ResponseOf<"queue.count"> {
     delayed: queue?.count(delayed) ?? 0,
     leased: queue?.count(leased) ?? 0,
     dead: queue?.count(dead) ?? 0,
-  };
-}
-
-function settingsOf(rules: QueueRules) {
-  const { implementation, order, priorityMin, priorityMax, maxSize, maxPayloadBytes } = rules;
-  const { leaseMs, maxDeliveries, deadLetter, dedupMs } = rules;
-  return {
-    implementation,
-    order,
-    priorityMin,
-    priorityMax,
-    maxSize,
-    maxPayloadBytes,
-    leaseMs,
-    maxDeliveries,
-    deadLetter,
-    dedupMs,
   };
 }

@@ -217,6 +217,7 @@ export class QueueMachine implements TimedMachine, Holder {
     const code = operation.code as CodeOf<"queue">;
     switch (code) {
       case operationCodes.queuePush:
+      case operationCodes.queuePushTraced:
         return pushTask(tables, operation, moment);
       case operationCodes.queuePushBatch:
         return pushBatch(tables, operation, moment);
@@ -231,8 +232,6 @@ export class QueueMachine implements TimedMachine, Holder {
       case operationCodes.queueResults:
       case operationCodes.queueProgress:
         return settleTasks(tables, operation, moment);
-      case operationCodes.queuePushTraced:
-        return pushTask(tables, operation, moment, operation.bytes(operation.u8()));
       case operationCodes.queuePushForRun:
         return pushForRun(tables, operation, moment);
       case operationCodes.queueCheckForRun:

@@ -3,8 +3,7 @@
  *
  *     create                       the definition (schedule-row.ts)
  *     pause, resume, run, delete   key
- *     step                         f64 version, f64 due time, f64 next due time,
- *                                  f64 retry time, key
+ *     step                         `stepLayout`
  *
  * A schedule is on the partition of its queue, so that a firing is one operation. The schedule of
  * a kind or workflow is placed by its own name, which also supplies the tag of its sessions or
@@ -22,6 +21,7 @@ import { checkPush, hasProfile, profileIn } from "../../protocol/push-rules.ts";
 import { slotOf } from "../../slots/slots.ts";
 import { tagOfKey } from "../../slots/tags.ts";
 import type { AnyRequest, RequestOf, ResponseOf, VerbOf } from "../../protocol/verbs/requests.ts";
+import { bytes, f64, rest, struct } from "../layout.ts";
 import { type Operation, operationCodes } from "../operation.ts";
 import type { Outcome } from "../outcome.ts";
 import type { ScheduleStep } from "./due-times.ts";
@@ -74,19 +74,18 @@ function levelOf(definition: Partial<Definition>): number | undefined {
   );
 }
 
+export const stepLayout = struct<ScheduleStep & { version: number; key: Buffer }>({
+  version: f64,
+  dueAtMs: f64,
+  nextAtMs: f64,
+  retryAtMs: f64,
+  key: bytes(rest),
+});
+
 /** Builds a step, which takes effect only if the schedule still has the version it was made for. */
 export function stepOperation(schedule: Schedule, step: ScheduleStep): Omit<Operation, "slot"> {
-  const key = keyOf(schedule);
-  return {
-    code: operationCodes.scheduleStep,
-    encode(writer) {
-      writer.f64(schedule.version);
-      writer.f64(step.dueAtMs);
-      writer.f64(step.nextAtMs);
-      writer.f64(step.retryAtMs);
-      writer.bytesOf(key, 0, key.length);
-    },
-  };
+  const body = { ...step, version: schedule.version, key: keyOf(schedule) };
+  return { code: operationCodes.scheduleStep, encode: (writer) => stepLayout.write(writer, body) };
 }
 
 /** `outcome` must come from an operation of this verb, and must not be an error. */

@@ -45,6 +45,7 @@ import {
   unplanned,
 } from "./schedule-row.ts";
 import { ScheduleTable } from "./schedule-table.ts";
+import { stepLayout } from "./schedule-operation.ts";
 
 interface Targets {
   readonly queues: QueueMachine;
@@ -186,11 +187,7 @@ export class ScheduleMachine implements Machine {
   }
 
   #step(operation: OperationReader, moment: Moment): Outcome {
-    const version = operation.f64();
-    const dueAtMs = operation.f64();
-    const nextAtMs = operation.f64();
-    const retryAtMs = operation.f64();
-    const key = restOf(operation);
+    const { version, dueAtMs, nextAtMs, retryAtMs, key } = stepLayout.read(operation);
     const schedule = this.table.get(key);
     if (schedule === undefined || schedule.version !== version) return done;
     // A deposed leader's step is timestamped by its successor, whose clock may still be behind.

@@ -8,9 +8,7 @@
  * A client may also *create* a kind. Starting a node never closes such a kind, but while a node
  * names it, that node's settings apply.
  *
- *     key of a row     u32 number of the kind
- *     body of a row    f64 delay, f64 spread, f64 maximum repeats, f64 maximum bytes,
- *                      f64 silence, u8 flags (1 closed, 2 named, 4 created), [f64 node], name
+ * The key of a row is the number of its kind, as a u32. `rowLayout` has the body.
  *
  * `node` is the only node that has named the kind, or {@link severalNodes}. It is absent from a
  * created kind that no node names. It is also absent from rows written by released versions; the
@@ -25,7 +23,8 @@ import { workflowOfKind } from "../../protocol/workflow-names.ts";
 import { CountedMap } from "../../state/heap-meter.ts";
 import type { State } from "../../state/state.ts";
 import type { Table } from "../../state/table.ts";
-import type { OperationReader, OperationWriter } from "../operation.ts";
+import { f64, flag, list, optional, rest, struct, text, u16, u32, u8 } from "../layout.ts";
+import { putRow, readRow } from "../layout-rows.ts";
 import type { Outcome } from "../outcome.ts";
 import { type TableSlots, sharedSettings } from "../row-slots.ts";
 import type { KindSettings } from "./kinds.ts";
@@ -35,8 +34,6 @@ const tableId = 9;
 const keyBytes = 4;
 /** The memory of a decoded row. */
 const kindBytes = 300;
-const flagsAt = 40;
-const flags = { closed: 1, named: 2, created: 4 } as const;
 /** Stored instead of a node id (never 0) when several nodes have named the kind. */
 const severalNodes = 0;
 
@@ -50,41 +47,22 @@ interface KindRow extends Kind {
   readonly isCreated: boolean;
 }
 
-/**
- * Encodes kinds in an operation's body: u16 count, then for each kind u32 number, f64 delay, f64
- * spread, f64 repeats, f64 bytes, f64 silence, u8 bytes of the name, name.
- */
-export function encodeKinds(writer: OperationWriter, kinds: readonly KindSettings[]): void {
-  writer.u16(kinds.length);
-  for (const kind of kinds) {
-    const name = Buffer.from(kind.name, "latin1");
-    writer.u32(kind.number);
-    writer.f64(kind.delayMs);
-    writer.f64(kind.spreadMs);
-    writer.f64(kind.maxRepeats);
-    writer.f64(kind.maxBytes);
-    writer.f64(kind.silenceMs);
-    writer.u8(name.length);
-    writer.bytesOf(name, 0, name.length);
-  }
-}
+const timing = { delayMs: f64, spreadMs: f64, maxRepeats: f64, maxBytes: f64, silenceMs: f64 };
 
-export function decodeKinds(operation: OperationReader): KindSettings[] {
-  const kinds: KindSettings[] = [];
-  for (let count = operation.u16(); count > 0; count--) {
-    const number = operation.u32();
-    const delayMs = operation.f64();
-    const spreadMs = operation.f64();
-    const maxRepeats = operation.f64();
-    const maxBytes = operation.f64();
-    const silenceMs = operation.f64();
-    const nameBytes = operation.u8();
-    const start = operation.skip(nameBytes);
-    const name = operation.buffer.toString("latin1", start, start + nameBytes);
-    kinds.push({ name, number, delayMs, spreadMs, maxRepeats, maxBytes, silenceMs });
-  }
-  return kinds;
-}
+/** The kinds in the body of an operation. */
+export const kindsLayout = list(
+  u16,
+  struct<KindSettings>({ number: u32, ...timing, name: text(u8, "latin1") }),
+);
+
+const rowLayout = struct<Omit<KindRow, "number">>({
+  ...timing,
+  flags: u8,
+  closed: flag(1),
+  isCreated: flag(4),
+  node: optional(2, f64),
+  name: text(rest, "latin1"),
+});
 
 export class KindRows {
   readonly #table: Table;
@@ -280,47 +258,12 @@ export class KindRows {
   }
 
   #put(kind: KindRow): void {
-    const name = Buffer.from(kind.name, "latin1");
-    const nameAt = nameStart(kind.node !== undefined);
-    const address = this.#table.prepare(
-      this.#keyOf(kind.number),
-      0,
-      keyBytes,
-      nameAt + name.length,
-    );
-    const buffer = this.#table.slab.buffer(address);
-    const body = this.#table.bodyStart(address);
-    buffer.writeDoubleLE(kind.delayMs, body);
-    buffer.writeDoubleLE(kind.spreadMs, body + 8);
-    buffer.writeDoubleLE(kind.maxRepeats, body + 16);
-    buffer.writeDoubleLE(kind.maxBytes, body + 24);
-    buffer.writeDoubleLE(kind.silenceMs, body + 32);
-    buffer[body + flagsAt] =
-      (kind.closed ? flags.closed : 0) |
-      (kind.node === undefined ? 0 : flags.named) |
-      (kind.isCreated ? flags.created : 0);
-    if (kind.node !== undefined) buffer.writeDoubleLE(kind.node, body + flagsAt + 1);
-    name.copy(buffer, body + nameAt);
-    this.#table.put(address);
+    putRow(this.#table, this.#keyOf(kind.number), rowLayout, kind);
   }
 
   #read(address: number): KindRow {
-    const buffer = this.#table.slab.buffer(address);
-    const body = this.#table.bodyStart(address);
-    const set = must(buffer[body + flagsAt]);
-    const isNamed = (set & flags.named) !== 0;
-    return {
-      name: buffer.toString("latin1", body + nameStart(isNamed), this.#table.bodyEnd(address)),
-      number: buffer.readUInt32LE(this.#table.keyStart(address)),
-      delayMs: buffer.readDoubleLE(body),
-      spreadMs: buffer.readDoubleLE(body + 8),
-      maxRepeats: buffer.readDoubleLE(body + 16),
-      maxBytes: buffer.readDoubleLE(body + 24),
-      silenceMs: buffer.readDoubleLE(body + 32),
-      closed: (set & flags.closed) !== 0,
-      isCreated: (set & flags.created) !== 0,
-      node: isNamed ? buffer.readDoubleLE(body + flagsAt + 1) : undefined,
-    };
+    const number = this.#table.slab.buffer(address).readUInt32LE(this.#table.keyStart(address));
+    return { ...readRow(this.#table, address, rowLayout), number };
   }
 
   #keyOf(number: number): Buffer {
@@ -340,8 +283,4 @@ export class KindRows {
     if (numbers.length > 0) this.#numbers.set(kind.name, numbers);
     else this.#numbers.delete(kind.name);
   }
-}
-
-function nameStart(isNamed: boolean): number {
-  return flagsAt + (isNamed ? 9 : 1);
 }

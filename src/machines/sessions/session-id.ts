@@ -6,6 +6,7 @@ import { TrubaError } from "../../base/errors.ts";
 import { shown } from "../../base/shown-value.ts";
 import { slotOf } from "../../slots/slots.ts";
 import { isTag } from "../../protocol/text-formats.ts";
+import { bytes, f64, struct, u8 } from "../layout.ts";
 
 const digits = 16;
 const numberPattern = /^[0-9a-f]{16}$/;
@@ -16,6 +17,17 @@ export interface SessionId {
   /** The tag, without its braces. */
   readonly tag: Buffer;
 }
+
+/** A session as its owner names it in an operation. */
+export interface HeldId extends SessionId {
+  readonly epoch: number;
+}
+
+/** These begin the operations on one session or run. The tag shares the operation's buffer. */
+export const idMembers = { tag: bytes(u8), number: f64 };
+export const heldIdMembers = { ...idMembers, epoch: f64 };
+export const sessionIdLayout = struct<SessionId>(idMembers);
+export const heldIdLayout = struct<HeldId>(heldIdMembers);
 
 export function sessionIdText(number: number, tag: string): string {
   return `{${tag}}${number.toString(16).padStart(digits, "0")}`;

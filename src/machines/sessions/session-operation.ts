@@ -1,7 +1,7 @@
 /**
  * Converts checked session requests to operations. The bodies are:
  *
- *     id               u8 bytes of the tag, tag, f64 number
+ *     id               see session-id.ts
  *     new              owner, u8 flags (1 data, 2 detached), u8 bytes of the tag, tag,
  *                      u8 bytes of the kind, kind, [data]
  *     open             as new, with u8 bytes and a traceparent after the owner;
@@ -33,11 +33,11 @@ import { truncateReason } from "../../protocol/reason.ts";
 import type { RequestOf, SessionHandle, VerbOf } from "../../protocol/verbs/requests.ts";
 import { type Operation, type OperationWriter, operationCodes } from "../operation.ts";
 import { type Owner, writeOwner } from "../owner.ts";
-import { encodeKinds } from "./kind-rows.ts";
+import { kindsLayout } from "./kind-rows.ts";
 import { type KindSettings, checkKinds, kindOfClient } from "./kinds.ts";
 import { useKindDelay, notHandled } from "./repeat-time.ts";
-import { type SessionId, parseSessionId } from "./session-id.ts";
-import { checkedTurn, writeTurn } from "./turn-operation.ts";
+import { heldIdLayout, parseSessionId, sessionIdLayout } from "./session-id.ts";
+import { checkedTurn, turnLayout } from "./turn-operation.ts";
 
 export type SessionVerb = VerbOf<"session">;
 
@@ -117,7 +117,7 @@ function signalOperation(request: RequestOf<"session.signal">): Operation {
   const { kind } = request;
   const encode = (writer: OperationWriter): void => {
     if (kind !== undefined) writer.shortAscii(kind);
-    encodeId(writer, id);
+    sessionIdLayout.write(writer, id);
     writer.u8(data === undefined ? 0 : flagData);
     if (data !== undefined) writer.bytesOf(data, 0, data.length);
   };
@@ -130,7 +130,7 @@ function removeOperation(request: RequestOf<"session.remove">): Operation {
   const id = parseSessionId(request.session);
   const encode = (writer: OperationWriter): void => {
     writer.shortAscii(request.kind ?? "");
-    encodeId(writer, id);
+    sessionIdLayout.write(writer, id);
   };
   return { code: operationCodes.sessionRemove, slot: slotOf(id.tag), encode };
 }
@@ -141,7 +141,7 @@ function createKindOperation(request: RequestOf<"session.createkind">): Operatio
   const kind = kindOfClient(name, settings);
   const encode = (writer: OperationWriter): void => {
     writer.u8(alter === true ? 1 : 0);
-    encodeKinds(writer, [kind]);
+    kindsLayout.write(writer, [kind]);
   };
   return { code: operationCodes.sessionCreateKind, slot: 0, encode };
 }
@@ -151,7 +151,7 @@ export function kindsOperation(kinds: readonly KindSettings[], node: number): Op
   assert(checkKinds(kinds).length === 0, "the session kinds were not validated");
   const encode = (writer: OperationWriter): void => {
     writer.f64(node);
-    encodeKinds(writer, kinds);
+    kindsLayout.write(writer, kinds);
   };
   return { code: operationCodes.sessionNameKinds, slot: 0, encode };
 }
@@ -187,8 +187,7 @@ function newOperation(request: RequestOf<"session.new">, context: Context): Oper
 function held(code: number, handle: SessionHandle, body?: Operation["encode"]): Operation {
   const id = parseSessionId(handle.session);
   const encode = (writer: OperationWriter): void => {
-    encodeId(writer, id);
-    writer.f64(handle.epoch);
+    heldIdLayout.write(writer, { tag: id.tag, number: id.number, epoch: handle.epoch });
     body?.(writer);
   };
   return { code, slot: slotOf(id.tag), encode };
@@ -200,7 +199,9 @@ function withData(code: number, request: RequestOf<"session.append">): Operation
 
 function turnOperation(request: RequestOf<"session.turn">): Operation {
   const turn = checkedTurn(request);
-  const operation = held(operationCodes.sessionTurn, request, (writer) => writeTurn(writer, turn));
+  const operation = held(operationCodes.sessionTurn, request, (writer) =>
+    turnLayout.write(writer, turn),
+  );
   return {
     ...operation,
     growth: turn.records.length === 0 ? 0 : undefined,
@@ -226,11 +227,6 @@ export function takeOperation(
 
 function reviveOperation({ session }: RequestOf<"session.revive">): Operation {
   const id = parseSessionId(session);
-  const encode = (writer: OperationWriter): void => encodeId(writer, id);
+  const encode = (writer: OperationWriter): void => sessionIdLayout.write(writer, id);
   return { code: operationCodes.sessionRevive, slot: slotOf(id.tag), encode };
-}
-
-function encodeId(writer: OperationWriter, { number, tag }: SessionId): void {
-  writer.short(tag);
-  writer.f64(number);
 }

@@ -33,7 +33,7 @@ import {
 } from "../owner.ts";
 import type { RowSlot, TableSlots } from "../row-slots.ts";
 import { ErrorRows } from "./error-rows.ts";
-import { KindRows, decodeKinds } from "./kind-rows.ts";
+import { KindRows, kindsLayout } from "./kind-rows.ts";
 import type { KindSettings } from "./kinds.ts";
 import { type Lane, nextLane } from "./lanes.ts";
 import { Pacing } from "./pacing.ts";
@@ -54,7 +54,8 @@ import {
 import { SessionRecords } from "./session-records.ts";
 import { fenced, noKind, noSession, otherKind, repeatLimit } from "./session-errors.ts";
 import { type SessionRow, SessionRows } from "./session-row.ts";
-import { readTurn } from "./turn-operation.ts";
+import { sessionIdLayout } from "./session-id.ts";
+import { turnLayout } from "./turn-operation.ts";
 
 const breakersTableId = 59;
 
@@ -338,11 +339,11 @@ export class SessionMachine implements TimedMachine, Holder {
       case operationCodes.sessionDamaged:
         return this.#failDamaged(operation, moment);
       case operationCodes.sessionKinds:
-        this.#kinds.set(decodeKinds(operation), (number) => this.#index.isUsed(number));
+        this.#kinds.set(kindsLayout.read(operation), (number) => this.#index.isUsed(number));
         return done;
       case operationCodes.sessionNameKinds: {
         const node = operation.f64();
-        this.#kinds.name(node, decodeKinds(operation), (number) => this.#index.isUsed(number));
+        this.#kinds.name(node, kindsLayout.read(operation), (number) => this.#index.isUsed(number));
         return done;
       }
       case operationCodes.sessionCloseKind: {
@@ -352,7 +353,7 @@ export class SessionMachine implements TimedMachine, Holder {
       }
       case operationCodes.sessionCreateKind: {
         const alters = operation.u8() === 1;
-        const kind = must(decodeKinds(operation)[0]);
+        const kind = must(kindsLayout.read(operation)[0]);
         return this.#kinds.create(kind, alters, (number) => this.#index.isUsed(number));
       }
       case operationCodes.sessionSignal:
@@ -400,10 +401,7 @@ export class SessionMachine implements TimedMachine, Holder {
     const removes = code === operationCodes.sessionRemove;
     const namesKind = removes || code === operationCodes.sessionSignalOfKind;
     const kindName = namesKind ? text(operation, "latin1") : "";
-    const tagBytes = operation.u8();
-    const tagStart = operation.skip(tagBytes);
-    const tag = operation.buffer.subarray(tagStart, tagStart + tagBytes);
-    const number = operation.f64();
+    const { tag, number } = sessionIdLayout.read(operation);
     const address = this.#rows.find(number);
     const isRun = address !== 0 && this.#kinds.isWorkflow(this.#rows.kind(address));
     if (address === 0 || !this.#rows.hasTag(address, tag) || (isRun && !codesForRuns.has(code)))
@@ -438,7 +436,7 @@ export class SessionMachine implements TimedMachine, Holder {
   #applyAsOwner(operation: OperationReader, session: SessionRow, moment: Moment): Outcome {
     switch (operation.code) {
       case operationCodes.sessionTurn:
-        return this.#life.turn(session, readTurn(operation), moment);
+        return this.#life.turn(session, turnLayout.read(operation), moment);
       case operationCodes.sessionAppend:
         return this.#life.append(session, rest(operation), moment);
       case operationCodes.sessionReplace:

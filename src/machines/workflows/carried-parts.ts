@@ -3,7 +3,6 @@
  * next history's first record in parts, and the turn that restarts the run joins them. They last
  * for one delivery, so a lost worker leaves the old history as it was. Needs feature level 4.
  *
- *     operation        text tag, f64 number, f64 epoch, u8 index, the part
  *     key of a row     f64 number of the run, u32 index
  *     body of a row    the part
  */
@@ -11,24 +10,25 @@ import { asBuffer } from "../../base/bytes.ts";
 import type { RequestOf } from "../../protocol/verbs/requests.ts";
 import { slotOf } from "../../slots/slots.ts";
 import type { State } from "../../state/state.ts";
-import {
-  type Operation,
-  type OperationReader,
-  type OperationWriter,
-  operationCodes,
-} from "../operation.ts";
+import { bytes, rest, struct, u8 } from "../layout.ts";
+import { type Operation, type OperationWriter, operationCodes } from "../operation.ts";
 import { type Outcome, errorOutcome } from "../outcome.ts";
 import type { SlotByNumber, TableSlots } from "../row-slots.ts";
 import { PlacedRows } from "../sessions/placed-rows.ts";
-import { type SessionId, parseSessionId } from "../sessions/session-id.ts";
+import { type HeldId, heldIdMembers, parseSessionId } from "../sessions/session-id.ts";
 
 const tableId = 67;
 
-interface CarriedPart extends SessionId {
-  readonly epoch: number;
+interface CarriedPart extends HeldId {
   readonly index: number;
   readonly data: Buffer;
 }
+
+export const carriedPartLayout = struct<CarriedPart>({
+  ...heldIdMembers,
+  index: u8,
+  data: bytes(rest),
+});
 
 export class CarriedParts {
   readonly #rows: PlacedRows;
@@ -61,23 +61,8 @@ export class CarriedParts {
 }
 
 export function carryOperation(request: RequestOf<"workflow.carry">): Operation {
-  const { number, tag } = parseSessionId(request.session);
-  const encode = (writer: OperationWriter): void => {
-    writer.short(tag);
-    writer.f64(number);
-    writer.f64(request.epoch);
-    writer.u8(request.index);
-    writer.bytesOf(asBuffer(request.data));
-  };
-  return { code: operationCodes.workflowCarry, slot: slotOf(tag), encode };
-}
-
-export function readCarriedPart(operation: OperationReader): CarriedPart {
-  return {
-    tag: operation.bytes(operation.u8()),
-    number: operation.f64(),
-    epoch: operation.f64(),
-    index: operation.u8(),
-    data: operation.bytes(operation.end - operation.at),
-  };
+  const id = parseSessionId(request.session);
+  const part = { ...id, epoch: request.epoch, index: request.index, data: asBuffer(request.data) };
+  const encode = (writer: OperationWriter): void => carriedPartLayout.write(writer, part);
+  return { code: operationCodes.workflowCarry, slot: slotOf(id.tag), encode };
 }

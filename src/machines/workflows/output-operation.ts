@@ -1,10 +1,4 @@
-/**
- * A run's events on their way from the worker to the log: in a turn, or with those of other runs.
- *
- *     output    f64 events before them in this delivery, u32 events, each u8 type, u32 attempt,
- *               u8 bytes and call, u32 bytes and JSON
- *     emit      for each run: f64 number, f64 epoch, output
- */
+/** A run's events on their way from the worker to the log: in a turn, or with those of other runs. */
 import { must } from "../../base/assert.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
@@ -13,12 +7,8 @@ import { slotOf } from "../../slots/slots.ts";
 import { checkedCount } from "../../protocol/checked-count.ts";
 import { checkedLabel } from "../../protocol/workflow-names.ts";
 import { type OutputEvent, outputTypes } from "../../protocol/verbs/workflow-fields.ts";
-import {
-  type Operation,
-  type OperationReader,
-  type OperationWriter,
-  operationCodes,
-} from "../operation.ts";
+import { f64, list, listToEnd, oneOf, struct, text, u32, u8 } from "../layout.ts";
+import { type Operation, type OperationWriter, operationCodes } from "../operation.ts";
 import { parseSessionId } from "../sessions/session-id.ts";
 
 export interface SentEvent {
@@ -41,6 +31,18 @@ export interface EmittingRun {
   readonly epoch: number;
   readonly output: SentOutput;
 }
+
+export const outputLayout = struct<SentOutput>({
+  offset: f64,
+  events: list(
+    u32,
+    struct<SentEvent>({ type: oneOf(outputTypes), attempt: u32, call: text(u8), data: text(u32) }),
+  ),
+});
+
+export const emitLayout = listToEnd(
+  struct<Omit<EmittingRun, "slot">>({ number: f64, epoch: f64, output: outputLayout }),
+);
 
 /** Checks the JSON of `workflow.emit`. Throws TrubaError BADVALUE or BADSESSION. */
 export function checkedRuns(runs: unknown): EmittingRun[] {
@@ -65,42 +67,8 @@ export function checkedOutput(output: unknown): SentOutput {
 
 /** The runs must share a partition. */
 export function emitOperation(runs: readonly EmittingRun[]): Operation {
-  const encode = (writer: OperationWriter): void => {
-    for (const { number, epoch, output } of runs) {
-      writer.f64(number);
-      writer.f64(epoch);
-      writeOutput(writer, output);
-    }
-  };
+  const encode = (writer: OperationWriter): void => emitLayout.write(writer, runs);
   return { code: operationCodes.workflowEmit, slot: must(runs[0]).slot, encode };
-}
-
-export function writeOutput(writer: OperationWriter, { offset, events }: SentOutput): void {
-  writer.f64(offset);
-  writer.u32(events.length);
-  for (const { type, call, attempt, data } of events) {
-    const json = Buffer.from(data);
-    writer.u8(outputTypes.indexOf(type));
-    writer.u32(attempt);
-    writer.shortText(call);
-    writer.u32(json.length);
-    writer.bytesOf(json);
-  }
-}
-
-export function readOutput(operation: OperationReader): SentOutput {
-  const text = (bytes: number): string =>
-    operation.buffer.toString("utf8", operation.skip(bytes), operation.at);
-  const offset = operation.f64();
-  const events: SentEvent[] = [];
-  for (let left = operation.u32(); left > 0; left--)
-    events.push({
-      type: must(outputTypes[operation.u8()]),
-      attempt: operation.u32(),
-      call: text(operation.u8()),
-      data: text(operation.u32()),
-    });
-  return { offset, events };
 }
 
 function checkedEvent(event: unknown): SentEvent {

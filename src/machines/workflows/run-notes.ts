@@ -4,9 +4,8 @@
  *
  *     key of a row     f64 number of the run, u32 place
  *     place 0          its result or its error, as JSON
- *           1 + index  a signal: u8 type, f64 log time, u8 bytes of the name, name, [start], JSON
+ *           1 + index  a signal: u8 type, f64 log time, u8 bytes of the name, name, [`startOfSignalLayout`], JSON
  *           2^32 - 1   the error of the cancelled run that it has replaced (feature level 4)
- *     a start          u32 bytes of the start, u32 version, u32 checksum of the input, input
  *
  * The type has 128 added if the signal has a start (feature level 3). From level 4 on, it has
  * 64 more if it starts the next run, and the JSON of an error is in `sessions/error-rows.ts`.
@@ -19,6 +18,7 @@ import {
   runSignalTypes,
 } from "../../protocol/verbs/workflow-fields.ts";
 import type { State } from "../../state/state.ts";
+import { decode, encode, mapped, rest, sized, struct, text, u32 } from "../layout.ts";
 import type { SlotByNumber, TableSlots } from "../row-slots.ts";
 import { type ErrorRows, firstNotePlace } from "../sessions/error-rows.ts";
 import { PlacedRows } from "../sessions/placed-rows.ts";
@@ -29,7 +29,6 @@ const tableId = 35;
 const nameAt = 10;
 const hasStart = 128;
 const startsNext = 64;
-const inputAt = 12;
 const formerErrorPlace = 2 ** 32 - 1;
 /** The first signals of a run are found by trying each index, so most runs need no memory for that. */
 const unlistedCount = 16;
@@ -42,6 +41,16 @@ export interface SignalStart {
   readonly input: string;
   readonly inputChecksum: number;
 }
+
+/** It begins with its size in bytes, which counts those four too. */
+export const startOfSignalLayout = sized(
+  mapped(
+    u32,
+    (bodyBytes: number) => bodyBytes + 4,
+    (stored) => stored - 4,
+  ),
+  struct<SignalStart>({ version: u32, inputChecksum: u32, input: text(rest) }),
+);
 
 export type StoredSignal = RunSignal & {
   readonly start?: SignalStart;
@@ -147,7 +156,7 @@ export class RunNotes {
 
   addSignal(run: RunRow, signal: NewSignal): RunRow {
     const { type, atMs, name, data = "", start } = signal;
-    const ofStart = start === undefined ? [] : [encodeStart(start)];
+    const ofStart = start === undefined ? [] : [encode(startOfSignalLayout, start)];
     const isError = type === "failed" || (type === "task" && data.includes(',"reason":"'));
     const isShared =
       isError &&
@@ -235,7 +244,9 @@ export class RunNotes {
       name: row.toString("utf8", nameAt, nameEnd),
       atMs: row.readDoubleLE(1),
       ...(data !== undefined && { data }),
-      ...(type >= hasStart && { start: decodeStart(row.subarray(nameEnd, dataAt)) }),
+      ...(type >= hasStart && {
+        start: decode(startOfSignalLayout, row.subarray(nameEnd, dataAt)),
+      }),
       ...((type & startsNext) !== 0 && { startsNextRun: true }),
     };
   }
@@ -243,19 +254,6 @@ export class RunNotes {
 
 export function dataBytes({ data = "", start }: Pick<NewSignal, "data" | "start">): number {
   return Buffer.byteLength(data) + Buffer.byteLength(start?.input ?? "");
-}
-
-export function encodeStart({ version, inputChecksum, input }: SignalStart): Buffer {
-  const bytes = Buffer.concat([Buffer.alloc(inputAt), Buffer.from(input)]);
-  bytes.writeUInt32LE(bytes.length);
-  bytes.writeUInt32LE(version, 4);
-  bytes.writeUInt32LE(inputChecksum, 8);
-  return bytes;
-}
-
-export function decodeStart(bytes: Buffer): SignalStart {
-  const input = bytes.toString("utf8", inputAt);
-  return { version: bytes.readUInt32LE(4), inputChecksum: bytes.readUInt32LE(8), input };
 }
 
 function counted(run: RunRow, signal: NewSignal, sign: 1 | -1): RunRow {

@@ -18,14 +18,14 @@ import { type Operation, type OperationWriter, operationCodes } from "../operati
 import { parseSessionId } from "../sessions/session-id.ts";
 import { checkedOutput } from "./output-operation.ts";
 import type { RunName } from "./run-errors.ts";
-import { type RunTurn, writeLateFailure, writeRunTurn } from "./workflow-bodies.ts";
+import { type RunTurn, lateFailureLayout, runTurnLayout } from "./workflow-bodies.ts";
 
 export function failOperation({ session, data }: RequestOf<"workflow.fail">): Operation {
   const id = parseSessionId(session);
   if (!isRecordedError(checkedJson("data", data)))
     throw new TrubaError("BADVALUE", "data must have a name and a message");
   const encode = (writer: OperationWriter): void =>
-    writeLateFailure(writer, { ...id, error: data });
+    lateFailureLayout.write(writer, { ...id, error: data });
   return { code: operationCodes.workflowFail, slot: slotOf(id.tag), encode };
 }
 
@@ -67,7 +67,7 @@ export function turnOperation(request: RequestOf<"workflow.turn">): Operation {
       turn.needsRules3 && "runRules3",
       turn.attempts !== undefined && "maps",
     ),
-    encode: (writer) => writeRunTurn(writer, { number, tag, epoch, turn }),
+    encode: (writer) => runTurnLayout.write(writer, { number, tag, epoch, turn }),
   };
 }
 

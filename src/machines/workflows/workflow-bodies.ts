@@ -1,60 +1,41 @@
 /**
- * The body layouts of workflow operations. A *text* is a u8 length and UTF-8. *JSON* fills the rest
- * of the body, and is empty if there is no value.
+ * The body layouts of workflow operations. These have none of their own:
  *
- *     define           text workflow, u8 1 to alter, f64 version, f64 keep ms, f64 keep bytes,
- *                      f64 maximum bytes, f64 silence ms, the later settings: [f64 events bytes,
- *                      [from feature level 4 on: f64 keep failed ms, [f64 keep failed count]]]
- *     start            text traceparent, text workflow, text id (empty = none), text tag,
- *                      u8 flags (1 create, 2 timed, 4 grouped by its tag), u32 version,
- *                      u32 checksum of the input, f64 parent, [f64 delay ms, f64 timeout ms], JSON
- *     delete           text workflow
- *     remove           text workflow, text id
- *     cancel           text workflow, text id, [f64 grace ms or Infinity, [f64 default grace ms]]
- *     retry            text workflow, text id, [u8 1 to force]
- *     rewind           text workflow, text id, text step
- *     reply            reply address (see reply-address.ts), JSON
- *     signal           text workflow, text id, text name, JSON
- *     signal or start  text workflow, text id, u8 1 to create, start (see run-notes.ts), text name,
- *                      JSON
- *     turn             text tag, f64 number, f64 epoch, f64 signals seen, u8 next,
- *                      u8 flags (1 final, 2 has running steps, 4 has handled children,
- *                      8 has output; from feature level 4 on: 16 needs rules 3, 32 has attempts,
- *                      128 has replies),
- *                      u32 version, f64 until, u16 used signals, each f64 index,
- *                      u16 records, each u32 bytes and record, [u16 bytes, running steps],
- *                      [u16 children, each text workflow and text id],
- *                      [output (see output-operation.ts)], [u32 bytes, attempts],
- *                      [u32 bytes, replies], JSON
- *     fail             text tag, f64 number, JSON
- *     receipt          text receipt, u16 slot, u8 action, f64 until
- *
- * The parts in brackets need feature level 3.
- * The traceparent comes first in `start`, where `once` skips it: a retry may have another trace.
+ *     delete    the name of the workflow
+ *     remove    `runNameLayout`
+ *     retry     `runNameLayout`, and from feature level 3 on [u8 1 to force]
+ *     cancel    `runNameLayout`, `gracesLayout`
+ *     signal    `runNameLayout`, `signalLayout`
+ *     reply     a reply address (`reply-address.ts`), JSON
  */
-import type { Graces } from "../../protocol/graces.ts";
-import { must } from "../../base/assert.ts";
 import { present } from "../../base/present.ts";
 import type { WorkflowSettings } from "../../protocol/results/workflow-results.ts";
 import { runTurnEnds } from "../../protocol/verbs/workflow-fields.ts";
+import {
+  bool,
+  bytes,
+  f64,
+  flag,
+  joined,
+  list,
+  oneOf,
+  optional,
+  orUndefined,
+  rest,
+  struct,
+  text,
+  trailingNumbers,
+  u16,
+  u32,
+  u8,
+  when,
+} from "../layout.ts";
 import type { Moment } from "../machine.ts";
-import type { OperationReader, OperationWriter } from "../operation.ts";
-import type { SessionId } from "../sessions/session-id.ts";
-import { type SentOutput, readOutput, writeOutput } from "./output-operation.ts";
+import { type HeldId, type SessionId, heldIdMembers, idMembers } from "../sessions/session-id.ts";
+import { type SentOutput, outputLayout } from "./output-operation.ts";
 import { type Receipt, receiptActions } from "./receipts.ts";
-import { type NewSignal, type SignalStart, decodeStart, encodeStart } from "./run-notes.ts";
+import { type NewSignal, type SignalStart, startOfSignalLayout } from "./run-notes.ts";
 import type { RunName } from "./run-errors.ts";
-
-const turnFinal = 1;
-const turnRunning = 2;
-const turnHandled = 4;
-const turnOutput = 8;
-const turnRules3 = 16;
-const turnAttempts = 32;
-const turnReplies = 128;
-const startCreates = 1;
-const startTimed = 2;
-const startGrouped = 4;
 
 /** The body of a `start` operation. */
 export interface Start {
@@ -103,15 +84,23 @@ export interface RunTurn {
   readonly replies: string;
 }
 
-export interface StartingSignal<Signal = NewSignal> {
+export interface StartingSignal {
   readonly name: RunName;
   readonly creates: boolean;
-  readonly signal: Signal & { readonly start: SignalStart };
+  readonly signal: NewSignal & { readonly start: SignalStart };
 }
 
-interface LateFailure extends SessionId {
+interface SentSignal {
+  readonly name: string;
   /** JSON text. */
-  readonly error: string;
+  readonly data?: string | undefined;
+}
+
+interface SignalOrStart {
+  readonly run: RunName;
+  readonly creates: boolean;
+  readonly start: SignalStart;
+  readonly signal: SentSignal;
 }
 
 interface Definition {
@@ -120,70 +109,100 @@ interface Definition {
   readonly settings: WorkflowSettings;
 }
 
-interface HeldTurn extends SessionId {
-  readonly epoch: number;
-  readonly turn: RunTurn;
-}
+/** The name of a workflow, a run, a signal or a call. */
+export const label = text(u8);
+/** JSON that fills the rest of the body, and is empty if there is no value. */
+const json = orUndefined(text(rest), "");
 
-export function writeDefinition(writer: OperationWriter, definition: Definition): void {
-  const { version, keepMs, keepBytes, maxBytes, silenceMs } = definition.settings;
-  writer.shortAscii(definition.workflow);
-  writer.u8(+definition.alters);
-  for (const value of [version, keepMs, keepBytes, maxBytes, silenceMs]) writer.f64(value);
-  for (const value of laterSettings(definition.settings)) writer.f64(value);
-}
+export const runNameMembers = { workflow: label, id: label };
+export const runNameLayout = struct<RunName>(runNameMembers);
 
-const laterNames = ["eventsBytes", "keepFailedMs", "keepFailedCount"] as const;
+/** The first needs feature level 3, and the others level 4. A row ends with them too. */
+export const laterSettingsLayout = trailingNumbers(
+  "eventsBytes",
+  "keepFailedMs",
+  "keepFailedCount",
+);
 
-/** The optional settings up to the last one that is set. Infinity stands for an absent one. */
-export function laterSettings(settings: WorkflowSettings): number[] {
-  const values = laterNames.map((name) => settings[name] ?? Infinity);
-  return values.slice(0, values.findLastIndex(Number.isFinite) + 1);
-}
+export const definitionLayout = struct<Definition>({
+  workflow: label,
+  alters: bool,
+  settings: joined(
+    struct<WorkflowSettings>({
+      version: f64,
+      keepMs: f64,
+      keepBytes: f64,
+      maxBytes: f64,
+      silenceMs: f64,
+    }),
+    laterSettingsLayout,
+  ),
+});
 
-/** The inverse of {@link laterSettings}. It reads the values in order. */
-export function laterSettingsOf(
-  count: number,
-  read: (at: number) => number,
-): Partial<Record<(typeof laterNames)[number], number>> {
-  const settings: ReturnType<typeof laterSettingsOf> = {};
-  for (let at = 0; at < count; at++) {
-    const value = read(at);
-    if (value < Infinity) settings[must(laterNames[at])] = value;
-  }
-  return settings;
-}
+export const startLayout = struct<Start>({
+  // It comes first, where `once` skips it: a retry may have another trace.
+  traceparent: label,
+  workflow: label,
+  id: orUndefined(label, ""),
+  tag: label,
+  flags: u8,
+  creates: flag(1),
+  // This flag and the two times need feature level 3.
+  isGrouped: flag(4),
+  version: u32,
+  inputChecksum: u32,
+  parent: f64,
+  delayMs: when(2, f64, 0),
+  timeoutMs: when(2, f64, 0),
+  input: json,
+});
 
-export function readDefinition(operation: OperationReader): Definition {
-  return {
-    workflow: text(operation),
-    alters: operation.u8() === 1,
-    settings: {
-      version: operation.f64(),
-      keepMs: operation.f64(),
-      keepBytes: operation.f64(),
-      maxBytes: operation.f64(),
-      silenceMs: operation.f64(),
-      ...laterSettingsOf((operation.end - operation.at) / 8, () => operation.f64()),
-    },
-  };
-}
+/** The first needs feature level 3, and the second level 4. */
+export const gracesLayout = trailingNumbers("maxMs", "defaultMs");
 
-export function writeStart(writer: OperationWriter, start: Start): void {
-  writer.shortAscii(start.traceparent);
-  writeRunName(writer, { workflow: start.workflow, id: start.id ?? "" });
-  writer.short(Buffer.from(start.tag));
-  writer.u8(
-    (start.creates ? startCreates : 0) |
-      (isTimed(start) ? startTimed : 0) |
-      (start.isGrouped ? startGrouped : 0),
-  );
-  writer.u32(start.version);
-  writer.u32(start.inputChecksum);
-  writer.f64(start.parent);
-  if (isTimed(start)) for (const ms of [start.delayMs, start.timeoutMs]) writer.f64(ms);
-  writeJson(writer, start.input);
-}
+export const signalLayout = struct<SentSignal>({ name: label, data: json });
+
+export const signalOrStartLayout = struct<SignalOrStart>({
+  run: runNameLayout,
+  creates: bool,
+  start: startOfSignalLayout,
+  signal: signalLayout,
+});
+
+/** The flags 2, 4 and 8 need feature level 3, and the higher ones level 4. */
+export const runTurnLayout = struct<HeldId & { readonly turn: RunTurn }>({
+  ...heldIdMembers,
+  turn: struct<RunTurn>({
+    seen: f64,
+    next: oneOf(runTurnEnds),
+    flags: u8,
+    isFinal: flag(1),
+    needsRules3: flag(16),
+    version: u32,
+    untilMs: f64,
+    used: list(u16, f64),
+    records: list(u16, bytes(u32)),
+    running: when(2, text(u16), ""),
+    handled: when(4, list(u16, runNameLayout), []),
+    output: optional(8, outputLayout),
+    attempts: optional(32, text(u32)),
+    replies: when(128, text(u32), ""),
+    data: json,
+  }),
+});
+
+/** `error` is JSON text. */
+export const lateFailureLayout = struct<SessionId & { readonly error: string }>({
+  ...idMembers,
+  error: text(rest),
+});
+
+export const receiptLayout = struct<Receipt>({
+  key: bytes(u8),
+  slot: u16,
+  action: oneOf(receiptActions),
+  untilMs: f64,
+});
 
 export function isTimed({
   delayMs = 0,
@@ -192,199 +211,7 @@ export function isTimed({
   return delayMs + timeoutMs > 0;
 }
 
-export function readStart(operation: OperationReader): Start {
-  const traceparent = text(operation);
-  const { workflow, id } = readRunName(operation);
-  const tag = text(operation);
-  const flags = operation.u8();
-  return {
-    traceparent,
-    workflow,
-    id: id || undefined,
-    tag,
-    creates: (flags & startCreates) !== 0,
-    isGrouped: (flags & startGrouped) !== 0,
-    version: operation.u32(),
-    inputChecksum: operation.u32(),
-    parent: operation.f64(),
-    delayMs: (flags & startTimed) === 0 ? 0 : operation.f64(),
-    timeoutMs: (flags & startTimed) === 0 ? 0 : operation.f64(),
-    input: json(operation),
-  };
-}
-
-/** Reads the name of a workflow or step. */
-export function readName(operation: OperationReader): string {
-  return text(operation);
-}
-
-export function writeGraces(writer: OperationWriter, { maxMs, defaultMs }: Graces): void {
-  if ((maxMs ?? defaultMs) !== undefined) writer.f64(maxMs ?? Infinity);
-  if (defaultMs !== undefined) writer.f64(defaultMs);
-}
-
-export function readGraces(reader: OperationReader): Graces {
-  const maxMs = reader.at < reader.end ? reader.f64() : Infinity;
-  const defaultMs = reader.at < reader.end ? reader.f64() : undefined;
-  return { maxMs: maxMs === Infinity ? undefined : maxMs, defaultMs };
-}
-
-export function writeRunName(writer: OperationWriter, { workflow, id }: RunName): void {
-  writer.shortAscii(workflow);
-  writer.short(Buffer.from(id));
-}
-
-export function readRunName(operation: OperationReader): RunName {
-  return { workflow: text(operation), id: text(operation) };
-}
-
-/** Writes the part of a signal operation that follows the run's name. */
-export function writeSignal(
-  writer: OperationWriter,
-  signal: Pick<NewSignal, "name" | "data">,
-): void {
-  writer.short(Buffer.from(signal.name));
-  writeJson(writer, signal.data);
-}
-
-export function readSignal(operation: OperationReader, { timestamp }: Moment): NewSignal {
-  const name = text(operation);
-  return { type: "signal", name, atMs: timestamp, ...present({ data: json(operation) }) };
-}
-
-export function writeStartingSignal(
-  writer: OperationWriter,
-  { name, creates, signal }: StartingSignal<Pick<NewSignal, "name" | "data">>,
-): void {
-  writeRunName(writer, name);
-  writer.u8(+creates);
-  writer.bytesOf(encodeStart(signal.start));
-  writeSignal(writer, signal);
-}
-
-export function readStartingSignal(operation: OperationReader, moment: Moment): StartingSignal {
-  const name = readRunName(operation);
-  const creates = operation.u8() === 1;
-  const start = decodeStart(operation.bytes(operation.buffer.readUInt32LE(operation.at)));
-  return { name, creates, signal: { ...readSignal(operation, moment), start } };
-}
-
-export function writeLateFailure(writer: OperationWriter, failure: LateFailure): void {
-  writer.short(failure.tag);
-  writer.f64(failure.number);
-  writeJson(writer, failure.error);
-}
-
-export function readLateFailure(operation: OperationReader): LateFailure {
-  const tag = operation.bytes(operation.u8());
-  return { tag, number: operation.f64(), error: must(json(operation)) };
-}
-
-export function writeRunTurn(writer: OperationWriter, held: HeldTurn): void {
-  const { turn } = held;
-  writer.short(held.tag);
-  writer.f64(held.number);
-  writer.f64(held.epoch);
-  writer.f64(turn.seen);
-  writer.u8(runTurnEnds.indexOf(turn.next));
-  writer.u8(
-    (turn.isFinal ? turnFinal : 0) |
-      (turn.needsRules3 ? turnRules3 : 0) |
-      (turn.attempts === undefined ? 0 : turnAttempts) |
-      (turn.replies === "" ? 0 : turnReplies) |
-      (turn.running === "" ? 0 : turnRunning) |
-      (turn.handled.length === 0 ? 0 : turnHandled) |
-      (turn.output === undefined ? 0 : turnOutput),
-  );
-  writer.u32(turn.version);
-  writer.f64(turn.untilMs);
-  writer.u16(turn.used.length);
-  for (const index of turn.used) writer.f64(index);
-  writer.u16(turn.records.length);
-  for (const record of turn.records) {
-    writer.u32(record.length);
-    writer.bytesOf(record);
-  }
-  if (turn.running !== "") {
-    writer.u16(Buffer.byteLength(turn.running));
-    writeJson(writer, turn.running);
-  }
-  if (turn.handled.length > 0) writer.u16(turn.handled.length);
-  for (const child of turn.handled) writeRunName(writer, child);
-  if (turn.output !== undefined) writeOutput(writer, turn.output);
-  if (turn.attempts !== undefined) {
-    writer.u32(Buffer.byteLength(turn.attempts));
-    writeJson(writer, turn.attempts);
-  }
-  if (turn.replies !== "") {
-    writer.u32(Buffer.byteLength(turn.replies));
-    writer.bytesOf(Buffer.from(turn.replies));
-  }
-  writeJson(writer, turn.data);
-}
-
-/** The tag and the records share the operation's buffer. */
-export function readRunTurn(operation: OperationReader): HeldTurn {
-  const tag = operation.bytes(operation.u8());
-  const number = operation.f64();
-  const epoch = operation.f64();
-  const seen = operation.f64();
-  const next = must(runTurnEnds[operation.u8()]);
-  const flags = operation.u8();
-  return {
-    tag,
-    number,
-    epoch,
-    turn: {
-      seen,
-      next,
-      isFinal: (flags & turnFinal) !== 0,
-      needsRules3: (flags & turnRules3) !== 0,
-      version: operation.u32(),
-      untilMs: operation.f64(),
-      used: readList(operation, () => operation.f64()),
-      records: readList(operation, () => operation.bytes(operation.u32())),
-      running: (flags & turnRunning) === 0 ? "" : operation.bytes(operation.u16()).toString(),
-      handled: (flags & turnHandled) === 0 ? [] : readList(operation, () => readRunName(operation)),
-      output: (flags & turnOutput) === 0 ? undefined : readOutput(operation),
-      attempts:
-        (flags & turnAttempts) === 0 ? undefined : operation.bytes(operation.u32()).toString(),
-      replies: (flags & turnReplies) === 0 ? "" : operation.bytes(operation.u32()).toString(),
-      data: json(operation),
-    },
-  };
-}
-
-export function writeReceipt(writer: OperationWriter, receipt: Receipt): void {
-  writer.short(receipt.key);
-  writer.u16(receipt.slot);
-  writer.u8(receiptActions.indexOf(receipt.action));
-  writer.f64(receipt.untilMs);
-}
-
-export function readReceipt(operation: OperationReader): Receipt {
-  return {
-    key: operation.bytes(operation.u8()),
-    slot: operation.u16(),
-    action: receiptActions[operation.u8()] ?? "create",
-    untilMs: operation.f64(),
-  };
-}
-
-function writeJson(writer: OperationWriter, value: string | undefined): void {
-  if (value !== undefined) writer.bytesOf(Buffer.from(value));
-}
-
-function readList<Item>(operation: OperationReader, read: () => Item): Item[] {
-  const items: Item[] = [];
-  for (let left = operation.u16(); left > 0; left--) items.push(read());
-  return items;
-}
-
-function text(operation: OperationReader): string {
-  return operation.buffer.toString("utf8", operation.skip(operation.u8()), operation.at);
-}
-
-function json({ buffer, at, end }: OperationReader): string | undefined {
-  return at === end ? undefined : buffer.toString("utf8", at, end);
+/** The pending signal that an operation of this moment adds. */
+export function receivedSignal({ name, data }: SentSignal, { timestamp }: Moment): NewSignal {
+  return { type: "signal", name, atMs: timestamp, ...present({ data }) };
 }

@@ -23,13 +23,14 @@ import { checkedJson, failOperation, turnOperation } from "./run-turn-operation.
 import {
   type Start,
   isTimed,
-  writeDefinition,
-  writeGraces,
-  writeReceipt,
-  writeRunName,
-  writeSignal,
-  writeStart,
-  writeStartingSignal,
+  definitionLayout,
+  gracesLayout,
+  label,
+  receiptLayout,
+  runNameLayout,
+  signalLayout,
+  signalOrStartLayout,
+  startLayout,
 } from "./workflow-bodies.ts";
 import { defaultKeepBytes, defaultsAt } from "./workflow-rows.ts";
 
@@ -51,7 +52,7 @@ export function workflowOperation(
     case "workflow.start": {
       const start = checkedStart(asked.request, context.tag);
       const slot = slotOfRun(start.id ?? `{${start.tag}}`);
-      const encode = (writer: OperationWriter): void => writeStart(writer, start);
+      const encode = (writer: OperationWriter): void => startLayout.write(writer, start);
       const { workflow, version, delayMs } = start;
       const dueRun =
         delayMs > 0 || start.isGrouped ? undefined : { kind: kindOfWorkflow(workflow), version };
@@ -69,7 +70,7 @@ export function workflowOperation(
       if (retry !== undefined) return namingRetryOperation(name, retry);
       const isForced = "force" in name && name.force;
       const encode = (writer: OperationWriter): void => {
-        writeRunName(writer, name);
+        runNameLayout.write(writer, name);
         if (isForced) writer.u8(1);
       };
       const level = levelOfFeatures(isForced && "retryCheck");
@@ -84,7 +85,7 @@ export function workflowOperation(
     case "workflow.fail":
       return failOperation(asked.request);
     case "workflow.delete": {
-      const encode = (writer: OperationWriter): void => writer.shortAscii(asked.request.workflow);
+      const encode = (writer: OperationWriter): void => label.write(writer, asked.request.workflow);
       return { code: operationCodes.workflowDelete, slot: 0, encode };
     }
     case "workflow.pushtask":
@@ -189,8 +190,8 @@ function checksumOfInput(field: string, input: string | undefined): number {
 function cancelOperation(request: RequestOf<"workflow.cancel">): Operation {
   const { graceMs: maxMs, defaultGraceMs: defaultMs } = request;
   const encode = (writer: OperationWriter): void => {
-    writeRunName(writer, request);
-    writeGraces(writer, { maxMs, defaultMs });
+    runNameLayout.write(writer, request);
+    gracesLayout.write(writer, present({ maxMs, defaultMs }));
   };
   const level = levelOfFeatures(
     maxMs !== undefined && "scopes",
@@ -205,8 +206,8 @@ function signalOperation(request: RequestOf<"workflow.signal">): Operation {
   if (request.version !== undefined || request.create === true)
     throw new TrubaError("BADVALUE", "version and create apply only to a signal with start");
   const encode = (writer: OperationWriter): void => {
-    writeRunName(writer, request);
-    writeSignal(writer, request);
+    runNameLayout.write(writer, request);
+    signalLayout.write(writer, request);
   };
   return { code: operationCodes.workflowSignal, slot: slotOfRun(request.id), encode };
 }
@@ -215,7 +216,7 @@ function startingSignalOperation(request: RequestOf<"workflow.signal">, input: s
   const { version = 0, create: creates = false } = request;
   const start = { version, input, inputChecksum: checksumOfInput("start", input) };
   const encode = (writer: OperationWriter): void =>
-    writeStartingSignal(writer, { name: request, creates, signal: { ...request, start } });
+    signalOrStartLayout.write(writer, { run: request, creates, start, signal: request });
   return { code: operationCodes.workflowSignalOrStart, slot: slotOfRun(request.id), encode };
 }
 
@@ -261,7 +262,11 @@ function receiptOperation(request: RequestOf<"workflow.receipt">): Operation {
   const key = Buffer.from(request.receipt);
   const action = request.expire === true ? "expire" : request.fence === true ? "fence" : "create";
   const receipt = { key, slot, untilMs, action } as const;
-  return { code: operationCodes.workflowReceipt, slot, encode: (to) => writeReceipt(to, receipt) };
+  return {
+    code: operationCodes.workflowReceipt,
+    slot,
+    encode: (to) => receiptLayout.write(to, receipt),
+  };
 }
 
 /** Each partition stores all workflows, so the operation must be sent to every partition. */
@@ -272,7 +277,7 @@ function defineOperation(request: RequestOf<"workflow.define">, clusterLevel?: n
     alters: alter === true,
     settings: { ...defaultsAt(clusterLevel), ...present(given) },
   };
-  const encode = (writer: OperationWriter): void => writeDefinition(writer, definition);
+  const encode = (writer: OperationWriter): void => definitionLayout.write(writer, definition);
   const level = levelOfFeatures(
     given.eventsBytes !== undefined && "runEvents",
     (given.keepFailedMs ?? given.keepFailedCount) !== undefined && "keepFailed",

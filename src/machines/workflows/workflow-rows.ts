@@ -15,11 +15,12 @@ import { workflowDefaults } from "../../protocol/verbs/workflow-fields.ts";
 import { must } from "../../base/assert.ts";
 import type { State } from "../../state/state.ts";
 import type { Table } from "../../state/table.ts";
+import { decode, encode } from "../layout.ts";
 import type { Outcome } from "../outcome.ts";
 import { type TableSlots, sharedSettings } from "../row-slots.ts";
 import { kindOfClient } from "../sessions/kinds.ts";
 import type { SessionTables } from "../sessions/session-read.ts";
-import { laterSettings, laterSettingsOf } from "./workflow-bodies.ts";
+import { laterSettingsLayout } from "./workflow-bodies.ts";
 
 const tableId = 36;
 const keyBytes = 4;
@@ -82,9 +83,7 @@ export class WorkflowRows {
       keepBytes: this.#keepBytesAt(address),
       maxBytes: maxBytes - limits.historyReserveBytes,
       silenceMs,
-      ...laterSettingsOf((this.#bytesOf(address) - 32) / 8, (at) =>
-        this.#table.f64(address, 32 + 8 * at),
-      ),
+      ...this.#laterSettingsAt(address),
     };
   }
 
@@ -126,16 +125,25 @@ export class WorkflowRows {
     const outcome = kinds.create(kind, true, (number) => index.isUsed(number));
     if (outcome.kind === "error") return outcome;
     const { version, keepMs, keepBytes } = settings;
-    const later = laterSettings(settings);
+    const later = encode(laterSettingsLayout, settings);
     const values = [version, keepMs, keepBytes];
-    if (later.length > 0) values.push(alteredBy ?? 0, ...later);
+    if (later.length > 0) values.push(alteredBy ?? 0);
     else if (alters && supports(context.level(), "lastWorkerStart")) values.push(alteredBy);
-    const address = this.#table.prepare(this.#keyOf(kind.number), 0, keyBytes, 8 * values.length);
+    const bytes = 8 * values.length + later.length;
+    const address = this.#table.prepare(this.#keyOf(kind.number), 0, keyBytes, bytes);
     const buffer = this.#table.slab.buffer(address);
     const body = this.#table.bodyStart(address);
     for (const [at, value] of values.entries()) buffer.writeDoubleLE(value, body + 8 * at);
+    later.copy(buffer, body + 8 * values.length);
     this.#table.put(address);
     return outcome;
+  }
+
+  #laterSettingsAt(address: number): Partial<WorkflowSettings> | undefined {
+    const table = this.#table;
+    if (this.#bytesOf(address) <= 32) return undefined;
+    const start = table.bodyStart(address) + 32;
+    return decode(laterSettingsLayout, table.slab.buffer(address), start, table.bodyEnd(address));
   }
 
   #keepBytesAt(address: number): number {

@@ -15,20 +15,20 @@ import { readReplyAddress } from "../reply-address.ts";
 import type { TableSlots } from "../row-slots.ts";
 import type { RunLayer } from "../sessions/session-read.ts";
 import { fenced, noSession } from "../sessions/session-errors.ts";
-import type { SessionId } from "../sessions/session-id.ts";
+import type { HeldId, SessionId } from "../sessions/session-id.ts";
 import type { SessionRow } from "../sessions/session-row.ts";
 import type { SessionMachine } from "../sessions/sessions.ts";
-import { CarriedParts, readCarriedPart } from "./carried-parts.ts";
+import { CarriedParts, carriedPartLayout } from "./carried-parts.ts";
 import { FailedRuns } from "./failed-runs.ts";
 import type { KeptHistories } from "./finished/kept-histories.ts";
 import { applyOffload } from "./finished/offload-operation.ts";
 import { OffloadQueue } from "./finished/offload-queue.ts";
 import { OffloadedRows } from "./finished/offloaded-rows.ts";
-import { readOutput } from "./output-operation.ts";
-import { readQuestion, readQuestionName } from "./questions/ask-operation.ts";
+import { emitLayout } from "./output-operation.ts";
+import { questionLayout, questionNameLayout } from "./questions/ask-operation.ts";
 import { QuestionRows } from "./questions/question-rows.ts";
 import { Receipts } from "./receipts.ts";
-import { readRetryOnly } from "./retry/retry-operation.ts";
+import { retryOnlyLayout } from "./retry/retry-operation.ts";
 import { checkTasks } from "./run-calls.ts";
 import { RunEvents } from "./run-events.ts";
 import { RunGroups } from "./run-groups.ts";
@@ -42,16 +42,17 @@ import { type OutputOwner, RunRows } from "./run-row.ts";
 import { type RunTables, findRun, hasFeature } from "./run-tables.ts";
 import {
   type Start,
-  readDefinition,
-  readGraces,
-  readLateFailure,
-  readName,
-  readReceipt,
-  readRunName,
-  readRunTurn,
-  readSignal,
-  readStart,
-  readStartingSignal,
+  definitionLayout,
+  gracesLayout,
+  label,
+  lateFailureLayout,
+  receiptLayout,
+  receivedSignal,
+  runNameLayout,
+  runTurnLayout,
+  signalLayout,
+  signalOrStartLayout,
+  startLayout,
 } from "./workflow-bodies.ts";
 import { WorkflowRows } from "./workflow-rows.ts";
 
@@ -137,18 +138,18 @@ export class WorkflowMachine implements TimedMachine, RunLayer {
       case operationCodes.workflowTurn:
         return this.#turn(operation, moment);
       case operationCodes.workflowCarry: {
-        const part = readCarriedPart(operation);
+        const part = carriedPartLayout.read(operation);
         const session = this.#heldSession(part);
         return "code" in session ? session : this.#tables.carried.add(part);
       }
       case operationCodes.workflowEmit:
         return this.#emit(operation);
       case operationCodes.workflowStart:
-        return this.start(readStart(operation), moment);
+        return this.start(startLayout.read(operation), moment);
       case operationCodes.workflowReceipt:
-        return this.receipts.apply(readReceipt(operation), moment);
+        return this.receipts.apply(receiptLayout.read(operation), moment);
       case operationCodes.workflowDefine: {
-        const { workflow, settings, alters } = readDefinition(operation);
+        const { workflow, settings, alters } = definitionLayout.read(operation);
         return this.#tables.workflows.define(
           workflow,
           settings,
@@ -162,15 +163,18 @@ export class WorkflowMachine implements TimedMachine, RunLayer {
         return { kind: "count", count: Number(isCutShort) };
       }
       case operationCodes.workflowDelete:
-        return this.#life.ends.deleteWorkflow(readName(operation), moment);
-      case operationCodes.workflowSignalOrStart:
-        return this.#life.signalOrStart(readStartingSignal(operation, moment), moment);
+        return this.#life.ends.deleteWorkflow(label.read(operation), moment);
+      case operationCodes.workflowSignalOrStart: {
+        const { run: name, creates, start, signal } = signalOrStartLayout.read(operation);
+        const starting = { ...receivedSignal(signal, moment), start };
+        return this.#life.signalOrStart({ name, creates, signal: starting }, moment);
+      }
       case operationCodes.workflowAsk:
-        return this.#life.ends.questions.ask(readQuestion(operation), moment);
+        return this.#life.ends.questions.ask(questionLayout.read(operation), moment);
       case operationCodes.workflowForget:
-        return this.#life.ends.questions.forget(readQuestionName(operation));
+        return this.#life.ends.questions.forget(questionNameLayout.read(operation));
       case operationCodes.workflowFail: {
-        const failure = readLateFailure(operation);
+        const failure = lateFailureLayout.read(operation);
         const session = this.#sessionOf(failure);
         if (session === undefined) return { kind: "count", count: 0 };
         return this.#life.turns.failWaiting(session, failure.error, moment);
@@ -317,12 +321,12 @@ export class WorkflowMachine implements TimedMachine, RunLayer {
   }
 
   #turn(operation: OperationReader, moment: Moment): Outcome {
-    const held = readRunTurn(operation);
+    const held = runTurnLayout.read(operation);
     const session = this.#heldSession(held);
     return "code" in session ? session : this.#life.turns.turn(session, held.turn, moment);
   }
 
-  #heldSession(held: SessionId & { readonly epoch: number }): SessionRow | ErrorOutcome {
+  #heldSession(held: HeldId): SessionRow | ErrorOutcome {
     const session = this.#sessionOf(held);
     if (session === undefined) return noSession(held.number, held.tag.toString());
     if (session.state !== "active" || session.epoch !== held.epoch)
@@ -338,8 +342,7 @@ export class WorkflowMachine implements TimedMachine, RunLayer {
       output,
     } = this.#tables;
     let count = 0;
-    while (operation.at < operation.end) {
-      const [number, epoch, sent] = [operation.f64(), operation.f64(), readOutput(operation)];
+    for (const { number, epoch, output: sent } of emitLayout.read(operation)) {
       const session = rows.find(number);
       const isHeld =
         session !== 0 && rows.state(session) === "active" && rows.epoch(session) === epoch;
@@ -367,7 +370,7 @@ export class WorkflowMachine implements TimedMachine, RunLayer {
   }
 
   #applyToNamed(operation: OperationReader, moment: Moment): Outcome {
-    const name = readRunName(operation);
+    const name = runNameLayout.read(operation);
     const run = findRun(this.#tables, name);
     if (operation.code === operationCodes.workflowRemove) {
       if (run !== undefined) this.#life.ends.remove(run, moment);
@@ -376,13 +379,13 @@ export class WorkflowMachine implements TimedMachine, RunLayer {
     if (run === undefined) return noRun(name);
     const hasOption = operation.at < operation.end;
     if (operation.code === operationCodes.workflowCancel)
-      return this.#life.cancel(run, readGraces(operation), moment);
+      return this.#life.cancel(run, gracesLayout.read(operation), moment);
     if (operation.code === operationCodes.workflowRetry)
       return this.#life.retry(run, hasOption, moment);
     if (operation.code === operationCodes.workflowRewind)
-      return this.#life.rewind(run, { from: readName(operation) }, moment);
+      return this.#life.rewind(run, { from: label.read(operation) }, moment);
     if (operation.code === operationCodes.workflowRetryOnly)
-      return this.#life.rewind(run, readRetryOnly(operation), moment);
-    return this.#life.signal(run, readSignal(operation, moment), moment);
+      return this.#life.rewind(run, retryOnlyLayout.read(operation), moment);
+    return this.#life.signal(run, receivedSignal(signalLayout.read(operation), moment), moment);
   }
 }

@@ -14,6 +14,7 @@ import {
   text,
   onOff,
 } from "./field.ts";
+import { constantStats, optionalStats, policyOptions } from "./queue-policies.ts";
 import { checkQueueName, textUpTo, unicodeUpTo } from "../text-formats.ts";
 import { checkTraceparent } from "../traceparent.ts";
 
@@ -32,14 +33,7 @@ export const key = text("the caller's identifier for the task", {
 export const delayMs = duration("delay before the task can be delivered", {
   max: limits.delayMaxMs,
 });
-export const leaseMs = duration(
-  "time that a consumer may hold a task before it is redelivered (default: 30s)",
-  {
-    min: limits.leaseMinMs,
-    max: limits.leaseMaxMs,
-    example: limits.leaseDefaultMs,
-  },
-);
+export const { leaseMs } = constantStats;
 
 export const atMs = moment("earliest delivery time, by the wall clock");
 export const taskGroup = text(
@@ -88,91 +82,6 @@ const order = choice(
 );
 const priorityMin = int64("lowest allowed priority");
 const priorityMax = int64("highest allowed priority");
-const maxSize = count("maximum number of waiting, delayed and leased tasks", {
-  code: "BADMAXSIZE",
-  max: limits.queueSizeMaxCount,
-  example: 100_000,
-}).orNull();
-const maxPayloadBytes = count("maximum size of a payload in bytes", {
-  code: "BADMAXPAYLOAD",
-  max: limits.valueMaxBytes,
-  example: 65_536,
-}).orNull();
-const maxDeliveries = count(
-  "number of deliveries after which a task is dead; 0 = unlimited (default: 20)",
-  {
-    max: limits.deliveriesMaxCount,
-    example: limits.deliveriesDefaultCount,
-  },
-);
-const deadLetter = queue
-  .with({
-    help: "queue that receives dead tasks; must be in the same partition",
-    example: "emails.dead",
-  })
-  .orNull();
-const dedupMs = duration("how long a deduplication id is remembered (default: 5m)", {
-  max: limits.dedupMaxMs,
-});
-const concurrency = count("maximum number of tasks leased at the same time, across all consumers", {
-  min: 1,
-  max: limits.queueSizeMaxCount,
-});
-const rate = count("maximum number of deliveries per rate period, across all consumers", {
-  min: 1,
-  max: limits.rateMaxCount,
-});
-const ratePeriodMs = duration("period of the rate limit (default: 1s)", {
-  min: 1,
-  max: limits.keepMaxMs,
-});
-const keepMs = duration("how long events and results are kept", {
-  min: 1_000,
-  max: limits.keepMaxMs,
-});
-
-const keepValues = onOff(
-  "whether done tasks keep their payloads, for the keep time or else one hour (default: no)",
-);
-const maxEvents = count(
-  "how many of the newest events are kept, besides those of kept done tasks (default: a million)",
-  { min: limits.keptEventsMinCount, max: limits.keptEventsMaxCount, example: 10_000 },
-);
-
-const maxLosses = count(
-  "number of lost workers or leases that cost a task no delivery; one more makes it dead (default: each counts as a delivery)",
-  { max: limits.deliveriesMaxCount, example: 2 },
-);
-const keepDeadMs = duration("how long a dead task is kept (default: no limit)", {
-  max: limits.delayMaxMs,
-});
-const keepDeadCount = count("how many dead tasks are kept; the oldest go (default: no limit)", {
-  max: limits.queueSizeMaxCount,
-  example: 1_000,
-});
-const onDead = onOff(
-  "whether dead tasks are kept for a worker's onDead hook, for up to a day; such a worker turns this on",
-);
-
-/** Settings that may be altered later. */
-export const policies = {
-  maxSize: maxSize.option("MAXSIZE"),
-  maxPayloadBytes: maxPayloadBytes.option("MAXPAYLOAD"),
-  leaseMs: leaseMs.option("LEASE"),
-  maxDeliveries: maxDeliveries.option("MAXDELIVERIES"),
-  deadLetter: deadLetter.option("DEADLETTER"),
-  dedupMs: dedupMs.option("DEDUPWINDOW"),
-  concurrency: concurrency.orNull().option("CONCURRENCY"),
-  rate: rate.orNull().option("RATE"),
-  ratePeriodMs: ratePeriodMs.option("PER"),
-  keepMs: keepMs.orNull().option("KEEP"),
-  keepValues: keepValues.featureOption("keepValues", "KEEPVALUES"),
-  maxLosses: maxLosses.orNull().featureOption("taskLosses", "MAXLOSSES"),
-  keepDeadMs: keepDeadMs.orNull().featureOption("taskDeaths", "KEEPDEAD"),
-  keepDeadCount: keepDeadCount.orNull().featureOption("taskDeaths", "KEEPDEADCOUNT"),
-  onDead: onDead.featureOption("taskDeaths", "ONDEAD"),
-  maxEvents: maxEvents.orNull().featureOption("maxEvents", "MAXEVENTS"),
-};
 
 /** The options with which an existing queue gains priorities. */
 export const gainedPriorities = {
@@ -195,7 +104,7 @@ export const settings = {
   order: order.option("ORDER"),
   priorityMin: priorityMin.option("MIN"),
   priorityMax: priorityMax.option("MAX"),
-  ...policies,
+  ...policyOptions,
 };
 
 export const counts = {
@@ -241,40 +150,34 @@ const health = {
   blockedBy: task.with({ help: "with late: the task that holds up its group" }).optional(),
 };
 
+// Released responses have counts between these, and their order must not change.
+const { concurrency, rate, ratePeriodMs, keepMs, keepValues, ...laterStats } = optionalStats;
+
 export const stats = {
   queue,
   implementation,
   order,
   priorityMin: priorityMin.orNull(),
   priorityMax: priorityMax.orNull(),
-  maxSize,
-  maxPayloadBytes,
-  leaseMs,
-  maxDeliveries,
-  deadLetter,
-  dedupMs,
+  ...constantStats,
   paused: flag("whether the queue is paused"),
   createdAtMs: moment("when the queue was created"),
   ...counts,
   payloadBytes: count("total size of the queue's payloads in bytes"),
   nextPushedAtMs: moment("when the next task to be delivered was pushed, or 0 if there is none"),
-  concurrency: concurrency.optional(),
-  rate: rate.optional(),
-  ratePeriodMs: ratePeriodMs.optional(),
-  keepMs: keepMs.optional(),
+  concurrency,
+  rate,
+  ratePeriodMs,
+  keepMs,
   groups: count("number of groups that have tasks; absent if there are none").optional(),
   deadLetters: count(
     "number of this queue's tasks in its dead-letter queue; absent if there are none",
   ).optional(),
-  keepValues: keepValues.optional(),
+  keepValues,
   done: count(
     "number of done tasks that are kept with their payloads; absent if there are none",
   ).optional(),
-  maxLosses: maxLosses.optional(),
-  keepDeadMs: keepDeadMs.optional(),
-  keepDeadCount: keepDeadCount.optional(),
-  onDead: onDead.optional(),
-  maxEvents: maxEvents.optional(),
+  ...laterStats,
   health: object(health, "whether the queue is late, failing or slow").optional(),
 };
 
@@ -311,6 +214,7 @@ export const taskProfile = {
   metadata: profile.metadata.featureOption("taskProfiles", "METADATA"),
 };
 
+const keptMs = duration("", { max: limits.delayMaxMs });
 const keptCount = count("", { max: limits.queueSizeMaxCount });
 
 /** A task's own rules for what is kept after its end. */
@@ -318,7 +222,7 @@ export const keepRules = {
   keepDone: onOff(
     "whether the task is kept, with its key, once it is done (default: the queue decides, and the key is free)",
   ).featureOption("taskProfiles", "KEEPDONE"),
-  keepDoneForMs: keepDeadMs.featureOption(
+  keepDoneForMs: keptMs.featureOption(
     "taskProfiles",
     "KEEPDONEFOR",
     "keep the task once it is done, and then remove the queue's done tasks of at least this age",
@@ -331,7 +235,7 @@ export const keepRules = {
   keepDead: onOff(
     "whether the task is kept, with its key, once it is dead (default: the queue decides, and the key is free)",
   ).featureOption("taskProfiles", "KEEPDEAD"),
-  keepDeadForMs: keepDeadMs.featureOption(
+  keepDeadForMs: keptMs.featureOption(
     "taskProfiles",
     "KEEPDEADFOR",
     "keep the task once it is dead, and then remove the queue's dead tasks of at least this age",

@@ -25,7 +25,6 @@ import {
   payloads,
   peekedTask,
   gainedPriorities,
-  policies,
   priority,
   progress,
   queue,
@@ -48,6 +47,7 @@ import {
   reportSteps,
   unreportedTask,
 } from "./queue-fields.ts";
+import { policyOptions } from "./queue-policies.ts";
 import { textUpTo, unicodeUpTo } from "../text-formats.ts";
 import { defineVerbs } from "./verb-facts.ts";
 
@@ -123,7 +123,7 @@ export const queueVerbs = defineVerbs(common, {
     kind: "admin",
     traits: { partition: "queue", effect: "configures", waits: false, traced: false, level: 1 },
     help: "Change the settings of a queue. Existing tasks are not modified.",
-    request: { queue, ...policies, ...gainedPriorities },
+    request: { queue, ...policyOptions, ...gainedPriorities },
     response: {
       altered: flag(
         "false if the queue already had these settings; always true below feature level 3",

@@ -6,7 +6,6 @@
  */
 import { supports } from "../../base/feature-level.ts";
 import { TrubaError } from "../../base/errors.ts";
-import { limits } from "../../base/limits.ts";
 import type { TypesOf } from "./verb-facts.ts";
 import { verbs } from "./verbs.ts";
 
@@ -57,26 +56,6 @@ export type SessionHandle = ResponseOf<"session.new">;
 export type DeliveredSession = ResponseOf<"session.take">["sessions"][number];
 /** A signal with a record, sent to an active session. */
 export type WaitingSignal = NonNullable<ResponseOf<"session.get">["signals"]>[number];
-
-/** The policies of a queue created without options. */
-export const policyDefaults: Required<QueuePolicies> = {
-  maxSize: null,
-  maxPayloadBytes: null,
-  leaseMs: limits.leaseDefaultMs,
-  maxDeliveries: limits.deliveriesDefaultCount,
-  deadLetter: null,
-  dedupMs: limits.dedupDefaultMs,
-  concurrency: null,
-  rate: null,
-  ratePeriodMs: 1_000,
-  keepMs: null,
-  keepValues: false,
-  maxLosses: null,
-  keepDeadMs: null,
-  keepDeadCount: null,
-  onDead: false,
-  maxEvents: null,
-};
 
 /** Whether a task in this state is unfinished and not dead. */
 export function isPending(state: ResponseOf<"queue.task">["state"]): boolean {

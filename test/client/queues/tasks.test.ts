@@ -3,7 +3,8 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { z } from "zod";
 import { must } from "../../../src/base/assert.ts";
-import { queue, type QueueOptions } from "../../../src/client/definitions.ts";
+import { queue } from "../../../src/client/definitions.ts";
+import type { QueueOptions } from "../../../src/client/queues/queue-settings.ts";
 import { until } from "../../support/checks.ts";
 import { suiteWorld, ways } from "../ways.ts";
 

@@ -8,11 +8,8 @@ import { must } from "../../../src/base/assert.ts";
 import { present } from "../../../src/base/present.ts";
 import type { Outcome } from "../../../src/machines/outcome.ts";
 import type { QueueSettings, TaskState } from "../../../src/protocol/results/queue-results.ts";
-import {
-  type Lease,
-  type RequestOf,
-  policyDefaults,
-} from "../../../src/protocol/verbs/requests.ts";
+import { type Lease, type RequestOf } from "../../../src/protocol/verbs/requests.ts";
+import { policyDefaults } from "../../../src/protocol/verbs/queue-policies.ts";
 import {
   type DeliveryEnd,
   countEnd,

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { limits } from "../../../src/base/limits.ts";
 import { operationCodes } from "../../../src/machines/operation.ts";
-import { encodeKinds } from "../../../src/machines/sessions/kind-rows.ts";
+import { kindsLayout } from "../../../src/machines/sessions/kind-rows.ts";
 import {
   type KindSettings,
   checkKinds,
@@ -113,7 +113,7 @@ suite("session kinds in the replicated state", () => {
       replica.apply({
         code: operationCodes.sessionKinds,
         slot: 0,
-        encode: (writer) => encodeKinds(writer, kinds),
+        encode: (writer) => kindsLayout.write(writer, kinds),
       });
     set([mail, bill]);
     set([bill, both]);

@@ -19,7 +19,7 @@ import { extendId, holderOf, readDedup, takeId } from "./dedup-rules.ts";
 import { readInt64 } from "../rows/int64.ts";
 import { removeKeptTask } from "./kept-tasks.ts";
 import { keptTask, queuedTask } from "./key-rules.ts";
-import { queueFor, readName } from "./queue-admin.ts";
+import { type NameRange, queueFor, readName } from "./queue-admin.ts";
 import { priorityProblem } from "../rows/queue-rules.ts";
 import { recallTask } from "./recall.ts";
 import type { QueueTables } from "../queue-tables.ts";
@@ -35,6 +35,14 @@ export const pushAt = 16;
 export const pushGroup = 32;
 export const pushMany = 64;
 export const pushKey = 128;
+
+/** What precedes the options of a push. */
+interface PushHeader {
+  readonly traceparent: Buffer | undefined;
+  readonly profile: Buffer | undefined;
+  readonly name: NameRange;
+  readonly flags: number;
+}
 
 /** The options of a push. A time that was not specified is 0. */
 interface Push {
@@ -71,11 +79,9 @@ export function pushTask(
   tables: QueueTables,
   operation: OperationReader,
   moment: Moment,
-  traceparent?: Buffer,
+  traceparentOfRun?: Buffer,
 ): PushedOutcome | ErrorOutcome {
-  const profile = readProfile(operation);
-  const name = readName(operation);
-  const flags = operation.u8();
+  const { traceparent = traceparentOfRun, profile, name, flags } = readPushHeader(operation);
   const push = readPush(operation, flags);
   const tooLate = expiryError(tables, moment, push);
   if (tooLate !== undefined) return tooLate;
@@ -139,9 +145,8 @@ export function pushBatch(
   operation: OperationReader,
   moment: Moment,
 ): BatchOutcome | ErrorOutcome {
-  const profile = readProfile(operation);
-  const name = readName(operation);
-  const push = readPush(operation, operation.u8());
+  const { profile, name, flags } = readPushHeader(operation);
+  const push = readPush(operation, flags);
   const queue = expiryError(tables, moment, push) ?? queueFor(tables, moment, name);
   if ("kind" in queue) return queue;
   const refused = priorityError(queue, push.priority);
@@ -164,6 +169,16 @@ export function pushBatch(
     countAdded(tables, queue, count);
   }
   return { kind: "batch", task: number, count, maxPayloadBytes, full };
+}
+
+export function readPushHeader(operation: OperationReader): PushHeader {
+  const isTraced = operation.code === operationCodes.queuePushTraced;
+  return {
+    traceparent: isTraced ? operation.bytes(operation.u8()) : undefined,
+    profile: readProfile(operation),
+    name: readName(operation),
+    flags: operation.u8(),
+  };
 }
 
 function readPush(operation: OperationReader, flags: number): Push {
@@ -213,7 +228,7 @@ function countAdded(tables: QueueTables, queue: QueueState, count: number): void
 }
 
 /** All flags are in use. A zero can mark the profile, because the name of a queue is never empty. */
-export function readProfile(operation: OperationReader): Buffer | undefined {
+function readProfile(operation: OperationReader): Buffer | undefined {
   if (operation.buffer[operation.at] !== 0) return undefined;
   operation.skip(1);
   return readLabel(operation);

@@ -3,6 +3,7 @@ import { must } from "../../../base/assert.ts";
 import { supports } from "../../../base/feature-level.ts";
 import { limits } from "../../../base/limits.ts";
 import { storedRefusal } from "../../error-wording.ts";
+import { encode } from "../../layout.ts";
 import type { Moment } from "../../machine.ts";
 import { type OperationReader, operationCodes } from "../../operation.ts";
 import { type ErrorOutcome, type QueueOutcome, errorOutcome } from "../../outcome.ts";
@@ -10,12 +11,11 @@ import { includesPriorities, isSameType, rangeOf, reversesOrder } from "../queue
 import type { QueueState } from "../queue.ts";
 import {
   type QueueRules,
-  alteredRules,
-  decodeRules,
   defaultRules,
-  encodeRules,
   keepsDeadLetters,
+  rulesLayout,
 } from "../rows/queue-rules.ts";
+import { changesLayout } from "../rows/rule-changes.ts";
 import { recallTasks } from "./recall.ts";
 import type { QueueTables } from "../queue-tables.ts";
 
@@ -76,7 +76,7 @@ export function queueFor(
   return insertQueue(tables, moment, name, defaultRules) ?? tooManyQueues(name);
 }
 
-/** Body: name, u8 1 if the queue may exist already, rules. */
+/** Body: name, u8 1 if the queue may exist already, `rulesLayout`. */
 export function createQueue(
   tables: QueueTables,
   operation: OperationReader,
@@ -84,7 +84,7 @@ export function createQueue(
 ): QueueOutcome | ErrorOutcome {
   const place = readName(operation);
   const ifAbsent = operation.u8() === 1;
-  const rules = decodeRules(operation.buffer, operation.at);
+  const rules = rulesLayout.read(operation);
   const known = tables.find(place.source, place.start, place.bytes);
   const name = nameText(place);
   if (keepsDeadLetters(rules))
@@ -104,9 +104,7 @@ export function createQueue(
 }
 
 /**
- * Body: name, bit mask of the policies to change, rules with their new values. The mask's low 7
- * bits are in a u8. If the top bit of that byte is set, a second u8 with the next 8 bits follows.
- * Any higher bits are in a u8 after the rules, where older versions ignore them.
+ * Body: name, `changesLayout`.
  *
  * With the code `queueAlterPriorities`, the queue also takes the type and range of these rules. The
  * name is then followed by a u8, which is 1 if it takes their order too.
@@ -119,24 +117,21 @@ export function alterQueue(
   const place = readName(operation);
   const setsPriorities = operation.code === operationCodes.queueAlterPriorities;
   const setsOrder = setsPriorities && operation.u8() === 1;
-  const low = operation.u8();
-  let mask = low < 0x80 ? low : (low & 0x7f) | (operation.u8() << 7);
+  const { changed: policies, rules: changes } = changesLayout.read(operation);
   const queue = queueFor(tables, moment, place);
   if ("kind" in queue) return queue;
-  const changes = decodeRules(operation.buffer, operation.at);
-  operation.skip(encodeRules(changes).length);
-  if (operation.at < operation.end) mask |= operation.u8() << 15;
   const { order } = setsOrder ? changes : queue.rules;
   const { implementation, priorityMin, priorityMax } = setsPriorities ? changes : queue.rules;
+  const { marksDead } = policies.deadLetter === undefined ? queue.rules : changes;
   const priorities = { implementation, order, priorityMin, priorityMax };
-  const rules = { ...alteredRules(queue.rules, changes, mask), ...priorities };
+  const rules = { ...queue.rules, ...policies, ...priorities, marksDead };
   if (!includesPriorities(rules, queue.rules)) return lostPriorities(queue, rules);
   if (keepsDeadLetters(rules))
     return storedRefusal("keptDeadLetters", queue.name, must(rules.deadLetter));
   // Below level 3 the outcome is always "changed", and request ids store it.
   if (
     supports(tables.context.level(), "unchangedAlter") &&
-    encodeRules(rules).equals(encodeRules(queue.rules))
+    encode(rulesLayout, rules).equals(encode(rulesLayout, queue.rules))
   )
     return unchanged;
   tables.queues.put({ ...queue.row, rules });

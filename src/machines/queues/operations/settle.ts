@@ -1,5 +1,7 @@
 /** Applies ack, nack, extend, reclaim, check and progress, each to deliveries by task and lease. */
 import { must } from "../../../base/assert.ts";
+import type { Lease } from "../../../protocol/verbs/requests.ts";
+import { f64, list, struct, u16 } from "../../layout.ts";
 import type { Moment } from "../../machine.ts";
 import { type OperationReader, operationCodes } from "../../operation.ts";
 import {
@@ -8,11 +10,11 @@ import {
   type SettledOutcome,
   errorOutcome,
 } from "../../outcome.ts";
-import { readOwner } from "../../owner.ts";
+import { type Owner, readOwner } from "../../owner.ts";
 import { leased } from "../rows/delivery-row.ts";
 import { earnCredit } from "./failure-credit.ts";
 import { giveBack } from "./give-back.ts";
-import { isMissingDefault, nameText, noQueue, readName } from "./queue-admin.ts";
+import { type NameRange, isMissingDefault, nameText, noQueue, readName } from "./queue-admin.ts";
 import { wasPurged } from "./recall.ts";
 import type { QueueTables } from "../queue-tables.ts";
 import { announce, done, dropTask, endTask, purged } from "./task-end.ts";
@@ -27,6 +29,19 @@ export const nackTraits = 16;
 export const nackAtOnce = 32;
 export const nackUnstarted = 64;
 
+/** What precedes the leases in an operation. Each code has only some of it. */
+interface SettleHeader {
+  readonly name: NameRange;
+  readonly nack: Nack | undefined;
+  /** A result or a progress. */
+  readonly detail: Buffer | undefined;
+  readonly leaseMs: number;
+  readonly owner: Owner | undefined;
+}
+
+/** {@link settleTasks} reads them in place, to spare an object for each task. */
+export const leasesLayout = list(u16, struct<Lease>({ task: f64, lease: f64 }));
+
 /**
  * Body: name, then
  *
@@ -36,7 +51,7 @@ export const nackUnstarted = 64;
  *     progress  u32 bytes, progress
  *     extend    f64 lease ms, 0 = the queue's default
  *     reclaim   the new owner
- *     all       u16 count, then that many pairs of f64 task and f64 lease
+ *     all       `leasesLayout`
  *     results   after each pair: u32 bytes, result
  *     extend    [u8 1: provisional deliveries begin]
  */
@@ -46,18 +61,15 @@ export function settleTasks(
   moment: Moment,
 ): SettledOutcome | ErrorOutcome {
   const { code } = operation;
-  const name = readName(operation);
+  const header = readSettleHeader(operation);
+  const { name, nack: options, leaseMs, owner } = header;
   const queue = tables.find(name.source, name.start, name.bytes);
   if (queue === undefined && !isMissingDefault(tables, name)) return noQueue(nameText(name));
-  const options = code === operationCodes.queueNack ? readNack(operation) : undefined;
-  const hasDetail = code === operationCodes.queueResult || code === operationCodes.queueProgress;
-  let detail = hasDetail ? operation.bytes(operation.u32()) : undefined;
-  const leaseMs = code === operationCodes.queueExtend ? operation.f64() : 0;
+  let { detail } = header;
   const leaseEndsAtMs =
     code === operationCodes.queueExtend && queue !== undefined
       ? moment.timestamp + (leaseMs === 0 ? queue.rules.leaseMs : leaseMs)
       : 0;
-  const owner = code === operationCodes.queueReclaim ? readOwner(operation) : undefined;
   const count = operation.u16();
   const begins = code === operationCodes.queueExtend && operation.at + count * 16 < operation.end;
   const hasResult = code === operationCodes.queueResult || code === operationCodes.queueResults;
@@ -99,6 +111,18 @@ export function settleTasks(
   return stopping === undefined ? outcome : { ...outcome, stopping };
 }
 
+export function readSettleHeader(operation: OperationReader): SettleHeader {
+  const { code } = operation;
+  const hasDetail = code === operationCodes.queueResult || code === operationCodes.queueProgress;
+  return {
+    name: readName(operation),
+    nack: code === operationCodes.queueNack ? readNack(operation) : undefined,
+    detail: hasDetail ? operation.bytes(operation.u32()) : undefined,
+    leaseMs: code === operationCodes.queueExtend ? operation.f64() : 0,
+    owner: code === operationCodes.queueReclaim ? readOwner(operation) : undefined,
+  };
+}
+
 /** See `damaged-items.ts`. No consumer of a dead-letter queue could read the task either. */
 export function failDamagedTask(
   tables: QueueTables,
@@ -119,7 +143,7 @@ export function failDamagedTask(
   return { kind: "queue", changed };
 }
 
-export function readNack(operation: OperationReader): Nack {
+function readNack(operation: OperationReader): Nack {
   const flags = operation.u8();
   const text = (flag: number): string | undefined =>
     (flags & flag) === 0 ? undefined : operation.bytes(operation.u32()).toString("utf8");

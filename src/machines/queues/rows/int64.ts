@@ -1,8 +1,12 @@
 /** Encoding and arithmetic of 64-bit priorities, in the canonical form of protocol/int64.ts. */
 import type { Int64 } from "../../../protocol/verbs/requests.ts";
-import type { OperationReader, OperationWriter } from "../../operation.ts";
+import type { ByteWriter } from "../../byte-writer.ts";
+import type { Layout } from "../../layout.ts";
+import type { OperationReader } from "../../operation.ts";
 
 const wordValues = 0x1_0000_0000;
+
+export const i64: Layout<Int64> = { write: writeInt64, read: readInt64 };
 
 /** Returns `a - b`. The difference must be a safe integer. */
 export function differenceOf(a: Int64, b: Int64): number {
@@ -29,7 +33,7 @@ export function int64Of(high: number, low: number): Int64 {
 }
 
 /** Writes 8 bytes in two's complement, little-endian. */
-export function writeInt64(writer: OperationWriter, value: Int64): void {
+export function writeInt64(writer: ByteWriter, value: Int64): void {
   if (typeof value === "number") {
     writer.u32(value >>> 0);
     writer.u32(Math.floor(value / wordValues) >>> 0);

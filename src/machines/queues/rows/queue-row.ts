@@ -1,10 +1,5 @@
 /**
- * The table of queues.
- *
- *     key    the name
- *     body   f64 number of the queue, f64 log time of its creation in ms, u8 flags (1 paused,
- *            2 purged), [f64 task and f64 lease of the purge],
- *            then its rules as documented in `queue-rules.ts`
+ * The table of queues. The key of a row is the name.
  *
  * Tasks refer to their queue by number, so a recreated queue is a different queue. Numbers count
  * up; one operation may create several queues. The last number has its own row:
@@ -15,14 +10,12 @@
 import type { Lease } from "../../../protocol/verbs/requests.ts";
 import type { State } from "../../../state/state.ts";
 import type { Table } from "../../../state/table.ts";
-import { type QueueRules, decodeRules, encodeRules } from "./queue-rules.ts";
+import { f64, flag, optional, struct, u8 } from "../../layout.ts";
+import { putRow, readRow } from "../../layout-rows.ts";
+import { type QueueRules, rulesLayout } from "./queue-rules.ts";
 
 const tableId = 3;
 const counterKey = Buffer.of(0);
-const fixedBytes = 17;
-const purgedBytes = 16;
-const flagPaused = 1;
-const flagPurged = 2;
 
 export interface QueueRow {
   readonly name: Buffer;
@@ -33,6 +26,15 @@ export interface QueueRow {
   readonly purged?: Lease | undefined;
   readonly rules: QueueRules;
 }
+
+const rowLayout = struct<Omit<QueueRow, "name">>({
+  number: f64,
+  createdAtMs: f64,
+  flags: u8,
+  paused: flag(1),
+  purged: optional(2, struct<Lease>({ task: f64, lease: f64 })),
+  rules: rulesLayout,
+});
 
 export class QueueRows {
   readonly table: Table;
@@ -65,43 +67,15 @@ export class QueueRows {
   read(address: number): QueueRow {
     const { table } = this;
     const buffer = table.slab.buffer(address);
-    const body = table.bodyStart(address);
     const key = table.keyStart(address);
     // A pooled buffer would keep its whole pool alive for as long as the queue exists.
     const name = Buffer.alloc(table.keyBytes(address));
     name.set(buffer.subarray(key, key + name.length));
-    const flags = buffer.readUInt8(body + 16);
-    const at = body + fixedBytes;
-    const isPurged = (flags & flagPurged) !== 0;
-    return {
-      name,
-      number: buffer.readDoubleLE(body),
-      createdAtMs: buffer.readDoubleLE(body + 8),
-      paused: (flags & flagPaused) !== 0,
-      purged: isPurged
-        ? { task: buffer.readDoubleLE(at), lease: buffer.readDoubleLE(at + 8) }
-        : undefined,
-      rules: decodeRules(buffer, isPurged ? at + purgedBytes : at),
-    };
+    return { name, ...readRow(table, address, rowLayout) };
   }
 
   put(row: QueueRow): void {
-    const { table } = this;
-    const { purged } = row;
-    const rulesAt = fixedBytes + (purged === undefined ? 0 : purgedBytes);
-    const rules = encodeRules(row.rules);
-    const address = table.prepare(row.name, 0, row.name.length, rulesAt + rules.length);
-    const buffer = table.slab.buffer(address);
-    const body = table.bodyStart(address);
-    buffer.writeDoubleLE(row.number, body);
-    buffer.writeDoubleLE(row.createdAtMs, body + 8);
-    buffer[body + 16] = (row.paused ? flagPaused : 0) | (purged === undefined ? 0 : flagPurged);
-    if (purged !== undefined) {
-      buffer.writeDoubleLE(purged.task, body + fixedBytes);
-      buffer.writeDoubleLE(purged.lease, body + fixedBytes + 8);
-    }
-    rules.copy(buffer, body + rulesAt);
-    table.put(address);
+    putRow(this.table, row.name, rowLayout, row);
   }
 
   remove(name: Buffer): void {

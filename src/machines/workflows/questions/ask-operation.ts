@@ -1,23 +1,14 @@
-/**
- * The operations on questions. A *text* is a u8 length and UTF-8.
- *
- *     forget    the run's name, text id of the question
- *     ask       the same, text name, u32 checksum, f64 timeout ms, JSON
- */
+/** The operations on questions: `ask`, and `forget`, which has only the name of a question. */
 import { checksum } from "../../../base/checksum.ts";
 import { limits } from "../../../base/limits.ts";
 import { canonicalText } from "../../../patch/canonical.ts";
 import { canonicalRequestId } from "../../../protocol/request-id-spelling.ts";
 import type { RequestOf } from "../../../protocol/verbs/requests.ts";
-import {
-  type Operation,
-  type OperationReader,
-  type OperationWriter,
-  operationCodes,
-} from "../../operation.ts";
+import { f64, rest, struct, text, u32 } from "../../layout.ts";
+import { type Operation, type OperationWriter, operationCodes } from "../../operation.ts";
 import { slotOfRun } from "../run-row.ts";
 import { checkedJson } from "../run-turn-operation.ts";
-import { readName, readRunName, writeRunName } from "../workflow-bodies.ts";
+import { label, runNameMembers } from "../workflow-bodies.ts";
 import type { QuestionName } from "./question-rows.ts";
 
 export interface NewQuestion extends QuestionName {
@@ -28,6 +19,16 @@ export interface NewQuestion extends QuestionName {
   readonly data: string;
 }
 
+const nameMembers = { ...runNameMembers, question: label };
+export const questionNameLayout = struct<QuestionName>(nameMembers);
+export const questionLayout = struct<NewQuestion>({
+  ...nameMembers,
+  name: label,
+  checksum: u32,
+  timeoutMs: f64,
+  data: text(rest),
+});
+
 /** Throws TrubaError BADJSON or TOOLARGE. */
 export function checkedQuestion(
   request: RequestOf<"workflow.ask">,
@@ -36,40 +37,17 @@ export function checkedQuestion(
   const question = canonicalRequestId(request.question ?? defaultId);
   const { workflow, id, name, data = "", timeoutMs = limits.questionTimeoutDefaultMs } = request;
   const value = checkedJson("data", request.data);
-  const text = `${name}\n${value === undefined ? "" : canonicalText(value)}`;
-  return { workflow, id, question, name, data, timeoutMs, checksum: checksum(Buffer.from(text)) };
+  const asked = `${name}\n${value === undefined ? "" : canonicalText(value)}`;
+  return { workflow, id, question, name, data, timeoutMs, checksum: checksum(Buffer.from(asked)) };
 }
 
 export function askOperation(asked: NewQuestion): Operation {
-  const encode = (writer: OperationWriter): void => {
-    writeRunName(writer, asked);
-    writer.shortText(asked.question);
-    writer.shortText(asked.name);
-    writer.u32(asked.checksum);
-    writer.f64(asked.timeoutMs);
-    writer.bytesOf(Buffer.from(asked.data));
-  };
+  const encode = (writer: OperationWriter): void => questionLayout.write(writer, asked);
   return { code: operationCodes.workflowAsk, slot: slotOfRun(asked.id), encode };
 }
 
-export function forgetOperation(name: QuestionName): Operation {
-  const encode = (writer: OperationWriter): void => {
-    writeRunName(writer, name);
-    writer.shortText(canonicalRequestId(name.question));
-  };
-  return { code: operationCodes.workflowForget, slot: slotOfRun(name.id), encode };
-}
-
-export function readQuestionName(operation: OperationReader): QuestionName {
-  return { ...readRunName(operation), question: readName(operation) };
-}
-
-export function readQuestion(operation: OperationReader): NewQuestion {
-  return {
-    ...readQuestionName(operation),
-    name: readName(operation),
-    checksum: operation.u32(),
-    timeoutMs: operation.f64(),
-    data: operation.buffer.toString("utf8", operation.at, operation.end),
-  };
+export function forgetOperation({ workflow, id, question }: QuestionName): Operation {
+  const name = { workflow, id, question: canonicalRequestId(question) };
+  const encode = (writer: OperationWriter): void => questionNameLayout.write(writer, name);
+  return { code: operationCodes.workflowForget, slot: slotOfRun(id), encode };
 }

@@ -1,26 +1,22 @@
-/**
- * The operations of a retry that names calls. Each name is a u8 length and UTF-8.
- *
- *     from    the run's name, a name
- *     only    the run's name, u8 1 if forced, names
- */
+/** The operations of a retry that names calls. Both begin with the run's name. `from` then has a label. */
 import { TrubaError } from "../../../base/errors.ts";
 import { limits } from "../../../base/limits.ts";
 import { shown } from "../../../base/shown-value.ts";
 import { checkedCount } from "../../../protocol/checked-count.ts";
 import type { RequestOf } from "../../../protocol/verbs/requests.ts";
 import { checkedLabel } from "../../../protocol/workflow-names.ts";
-import {
-  type Operation,
-  type OperationReader,
-  type OperationWriter,
-  operationCodes,
-} from "../../operation.ts";
+import { bool, listToEnd, struct } from "../../layout.ts";
+import { type Operation, type OperationWriter, operationCodes } from "../../operation.ts";
 import type { NamingRetry } from "./retry-check.ts";
 import type { RunName } from "../run-errors.ts";
 import { slotOfRun } from "../run-row.ts";
 import { checkedJson } from "../run-turn-operation.ts";
-import { readName, writeRunName } from "../workflow-bodies.ts";
+import { label, runNameLayout } from "../workflow-bodies.ts";
+
+export const retryOnlyLayout = struct<Exclude<NamingRetry, { from: string }>>({
+  isForced: bool,
+  only: listToEnd(label),
+});
 
 /** `undefined` for a plain retry. Throws TrubaError BADVALUE, BADJSON or TOOLARGE. */
 export function namingRetryOf({
@@ -46,19 +42,10 @@ export function namingRetryOf({
 
 export function namingRetryOperation(name: RunName, retry: NamingRetry): Operation {
   const encode = (writer: OperationWriter): void => {
-    writeRunName(writer, name);
-    if ("from" in retry) return writer.shortText(retry.from);
-    writer.u8(Number(retry.isForced));
-    for (const label of retry.only) writer.shortText(label);
+    runNameLayout.write(writer, name);
+    if ("from" in retry) label.write(writer, retry.from);
+    else retryOnlyLayout.write(writer, retry);
   };
   const code = operationCodes["from" in retry ? "workflowRewind" : "workflowRetryOnly"];
   return { code, slot: slotOfRun(name.id), encode };
-}
-
-/** Reads what follows the run's name. */
-export function readRetryOnly(operation: OperationReader): NamingRetry {
-  const isForced = operation.u8() === 1;
-  const only: string[] = [];
-  while (operation.at < operation.end) only.push(readName(operation));
-  return { only, isForced };
 }

@@ -1,0 +1,104 @@
+/** The public types of a queue's settings. `settings-check.ts` compares them with their table. */
+import type { QueueOrder } from "../../protocol/results/queue-results.ts";
+import type { Int64 } from "../../protocol/verbs/requests.ts";
+import type { Duration } from "../duration.ts";
+import type { SchemaOrNone } from "../values.ts";
+
+/**
+ * At most `max` deliveries per period. `per` defaults to 1 s, or in `alter` to the current period.
+ */
+export interface Rate {
+  readonly max: number;
+  readonly per?: Duration;
+}
+
+/** Limits for the dead tasks of a queue. Those that died first are removed. Give one or both. */
+export interface KeepDead {
+  /** How long a task is kept after its death. Default: no limit. */
+  readonly for?: Duration;
+  /** How many dead tasks are kept. Default: no limit. */
+  readonly count?: number;
+}
+
+/** Settings of a queue, for `queue`. */
+export interface QueueOptions<
+  S extends SchemaOrNone = undefined,
+  R extends SchemaOrNone = undefined,
+> {
+  /** The schema of tasks. Default: bytes. */
+  readonly schema?: S;
+  /** The schema of results. Workers then store their return values. Default: bytes. */
+  readonly result?: R;
+  /**
+   * The allowed priorities: any signed 64-bit number, or a range. An existing queue gains them by
+   * `create({ alter: true })`. Default: none, so FIFO.
+   */
+  readonly priorities?: "any" | { readonly min: Int64; readonly max: Int64 };
+  /**
+   * Whether the `"lowest"` or `"highest"` priority goes first. Tasks of equal priority go in push
+   * order. Default `"lowest"`.
+   */
+  readonly order?: QueueOrder;
+  /** The maximum number of waiting, delayed and leased tasks (QUEUEFULL). Default: no limit. */
+  readonly maxSize?: number;
+  /** The maximum size of a task, in bytes (PAYLOADTOOLARGE). Default 1 MiB. */
+  readonly maxPayload?: number;
+  /** How long a consumer may hold a task, at least 100 ms. Default 30 s. */
+  readonly lease?: Duration;
+  /** The number of deliveries after which a task is dead; 0 = unlimited. Default 20. */
+  readonly maxDeliveries?: number;
+  /**
+   * How often a task may lose its worker or lease without using up an attempt. The next loss makes
+   * it dead. Default: each counts towards `maxDeliveries`.
+   */
+  readonly maxLosses?: number;
+  /**
+   * Removes the oldest dead tasks, as with `{ for: "7d", count: 1000 }`. Not with `deadLetter`.
+   * Default: all stay.
+   */
+  readonly keepDead?: KeepDead;
+  /**
+   * The queue that dead tasks move to, in the same log entry. `true` = `{name}.dead`, on the same
+   * partition. Default: dead tasks stay.
+   */
+  readonly deadLetter?: string | true;
+  /** How long the dedup id of a push is remembered. Default 5 min. */
+  readonly dedupWindow?: Duration;
+  /** The maximum number of tasks leased at a time, across all consumers. Default: no limit. */
+  readonly concurrency?: number;
+  /** The maximum number of deliveries per period, across all consumers. Default: no limit. */
+  readonly rate?: Rate;
+  /** How long events and results are kept, 1 s to 30 days. Default: none; 1 h with `result`. */
+  readonly keep?: Duration;
+  /** Keeps done tasks with their values, for `keep`, which then defaults to 1 h. Default false. */
+  readonly keepValues?: boolean;
+  /**
+   * How many of the newest events and results are kept, besides those of kept done tasks. From 2 to
+   * a million, which is the default.
+   */
+  readonly maxEvents?: number;
+}
+
+/** The settings that `alter` may change; `undefined` keeps a setting, `null` removes it. */
+export interface QueueChanges {
+  /** They must include those that the queue has, which for a FIFO queue is 0. */
+  readonly priorities?: "any" | { readonly min: Int64; readonly max: Int64 };
+  /** Only for a FIFO queue that gains `priorities`. */
+  readonly order?: QueueOrder;
+  readonly maxSize?: number | null;
+  readonly maxPayload?: number | null;
+  readonly lease?: Duration;
+  readonly maxDeliveries?: number;
+  readonly deadLetter?: string | null;
+  readonly dedupWindow?: Duration;
+  readonly concurrency?: number | null;
+  readonly rate?: Rate | null;
+  readonly keep?: Duration | null;
+  readonly keepValues?: boolean;
+  readonly maxEvents?: number | null;
+  readonly maxLosses?: number | null;
+  /** Replaces both limits. */
+  readonly keepDead?: KeepDead | null;
+  /** Set it to false once no worker has that hook any more, so that `keepDead` spares no task. */
+  readonly onDead?: boolean;
+}
