@@ -263,7 +263,7 @@ export class KindRows {
 
   #read(address: number): KindRow {
     const number = this.#table.slab.buffer(address).readUInt32LE(this.#table.keyStart(address));
-    return { ...readRow(this.#table, address, rowLayout), number };
+    return { number, ...readRow(this.#table, address, rowLayout) };
   }
 
   #keyOf(number: number): Buffer {
