@@ -229,10 +229,6 @@ export function struct<Value>(members: Members<Value>): Layout<Value> {
     member: member as Flagged<unknown>,
   }));
   const flagged = all.filter(({ member }) => "flagsOf" in member);
-  // A copy of it has all its properties from the start, which keeps access to them fast.
-  const blank = Object.fromEntries(
-    all.flatMap(({ name }) => (name === "flags" ? [] : [[name, undefined]])),
-  );
   return {
     write(to, value) {
       let flags = 0;
@@ -241,7 +237,7 @@ export function struct<Value>(members: Members<Value>): Layout<Value> {
         member.write(to, name === "flags" ? flags : value[name], flags);
     },
     read(from) {
-      const value = { ...blank } as Record<keyof Value, unknown>;
+      const value = {} as Record<keyof Value, unknown>;
       let flags = 0;
       for (const { name, member } of all)
         if (name === "flags") flags = member.read(from, 0) as number;
