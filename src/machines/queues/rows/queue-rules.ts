@@ -74,11 +74,7 @@ export const fixedLayout = struct<Omit<QueueRules, NamesOfRows<{ stored: { tag: 
   keepDeadMs: when(0x8000, limit, null),
   keepDeadCount: when(0x8000, limit, null),
   onDead: when(0x8000, bool, false),
-  maxEvents: when(
-    0x80,
-    mapped(u32, must<number>, (count): number | null => count),
-    null,
-  ),
+  maxEvents: when(0x80, orNull(u32, 0), null),
 });
 
 /** The policies from feature level 5 on. They end the operation or the row. */
