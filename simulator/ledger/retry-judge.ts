@@ -238,9 +238,9 @@ function asksFor(evidence: Evidence, retry: Retry, order: Order): boolean {
   // Going back also does the undone work again, and so whatever has followed it.
   const undone = retry.listed.flatMap((call) => {
     const name = call.type === "step" ? call.name : call.name.replace(/#|$/, ` (${call.type})$&`);
-    return (
-      (call.id === id && stepOf(before, { id, type: "undo", name }) && stepOf(before, call)) || []
-    );
+    const undo = call.id === id ? stepOf(before, { id, type: "undo", name }) : undefined;
+    // A step whose worker was lost has no end. It was over when its undo began.
+    return undo ? { endedAtMs: stepOf(before, call)?.endedAtMs ?? undo.startedAtMs } : [];
   });
   return [...named, ...undone].some(({ endedAtMs = Infinity }) => startedAtMs >= endedAtMs);
 }
