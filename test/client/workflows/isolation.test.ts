@@ -1,6 +1,7 @@
 /** A run that crashes its worker, among runs whose steps take longer than that. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { limits } from "../../../src/base/limits.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { SeededRandom } from "../../../src/base/seeded-random.ts";
 import { delay } from "../../../src/base/time/clock.ts";
@@ -70,3 +71,43 @@ for (const [how, stepMs, crashMs, isolates] of [
       ["REPEATLIMIT", "REPEATLIMIT"],
     );
   });
+
+test("a run that is isolated lets other runs in after each of its steps", async (t) => {
+  using _ = keepAlive();
+  await using opened = await sampleWorld();
+  const {
+    db,
+    world: { clock, node },
+  } = opened;
+  const closeOwner = node.requests.closeOwner.bind(node.requests);
+  t.mock.method(node.requests, "closeOwner", (owner: Owner) => closeOwner(owner, false));
+  const random = new SeededRandom(3);
+  const began: string[] = [];
+  let current: WorkerProcess | undefined;
+  let crashes = 0;
+  const startWorker = (): void => {
+    const process = new WorkerProcess(node, clock, {
+      delivered() {},
+      write: (_requests, send) => send(),
+    });
+    current = process;
+    const own = new Truba(process.channel, { clock: process.clock, random, logger: silentLogger });
+    const work = async (step: string): Promise<void> => {
+      if (crashes++ <= limits.runLossesBeforeIsolationCount) {
+        process.kill();
+        return void clock.after(100, startWorker);
+      }
+      if (began.push(step) === 1) await db.workflows("a").start(0, { id: "other" });
+      await delay(process.clock, 100);
+    };
+    own.workflows("a").work(async (ctx) => {
+      for (const name of ["1", "2", "3"]) await ctx.step(name, () => work(`${ctx.id} ${name}`));
+    });
+  };
+  await db.workflows("a").start(0, { id: "suspect" });
+  startWorker();
+  await clock.advance("1h");
+  current?.kill();
+  assert.equal(began.length, 6);
+  assert.ok(began.indexOf("other 1") < began.indexOf("suspect 3"), began.join());
+});

@@ -6,7 +6,7 @@ import { type QueueRules, defaultRules, fixedLayout, tailLayout } from "./queue-
 export interface RuleChanges {
   /** The policies to change, with their new values. Any other fields are ignored. */
   readonly changed: Partial<PolicyValues>;
-  /** The default rules with those changes, and with the priorities that the queue may gain. */
+  /** Holds the new values of the fixed policies, and the priorities that the queue may gain. */
   readonly rules: QueueRules;
 }
 
@@ -41,11 +41,10 @@ export const changesLayout: Layout<RuleChanges> = {
     const rules = { ...defaultRules, ...fixedLayout.read(from) };
     if (from.at < from.end) mask |= from.u8() << 15;
     const fixed = withBits.filter((each) => (mask & each.mask) !== 0);
-    const tail = tailLayout.read(from);
     const changed = {
       ...Object.fromEntries(fixed.map(({ name }) => [name, rules[name]])),
-      ...tail,
+      ...tailLayout.read(from),
     };
-    return { changed, rules: { ...rules, ...tail } };
+    return { changed, rules };
   },
 };

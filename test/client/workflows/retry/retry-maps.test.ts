@@ -202,6 +202,26 @@ test("items that have made a UUID after their failure get it again, without a re
   assert.ok(replaysCount < people.length, `${replaysCount} replays`);
 });
 
+test("an item gets its UUID again although it has gone on since another item's trial replay", async () => {
+  await using w = await payroll([]);
+  let isDown = true;
+  const audited: Item = async (ctx, person) => {
+    const send = (name: string, ms: number) =>
+      ctx.step(name, () => w.pause(100 * person + ms).then(() => isDown && failing("down")()), {
+        attempts: 1,
+      });
+    const [first] = await Promise.allSettled([send("first", 10), send("second", 20)]);
+    await ctx.step(ctx.uuid(), () => void w.ran.push("audit"));
+    if (first.status === "rejected") throw first.reason;
+  };
+  await w.deploy((ctx) => ctx.map("pay", [0, 1], { key: String }, audited));
+  await w.start();
+  assert.equal((await w.after("1s")).state, "failed");
+  isDown = false;
+  await w.runs.retry("r", { only: [0, 1].flatMap((n) => [`pay/${n}/first`, `pay/${n}/second`]) });
+  assert.deepEqual([(await w.after("1s")).state, w.ran], ["done", ["audit", "audit"]]);
+});
+
 for (const from of ["pay/p1", "pay/p1/transfer"])
   test(`going back to ${from} leaves another failed item failed`, async () => {
     await using w = await payroll();
