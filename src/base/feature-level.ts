@@ -168,6 +168,10 @@ export const featureLevels = {
   forgivenLoss: 5,
   /** A purge also drops the tasks that return because their holder is gone. */
   purgedLosses: 5,
+  /** A batch of pushes has a group for each of them. */
+  batchedGroups: 5,
+  /** A task's `keepDone.for` or `keepDead.for` removes that task, and no other. */
+  ownKeepTimes: 5,
   /** `queue.retry`. */
   retryAll: 5,
   /** Searches by health, and the running tasks. Depends on the versions of the nodes. */

@@ -167,6 +167,7 @@ export class Caller {
   readonly #pushLimits: PushLimits;
   readonly #pushBatches = new PushBatches({
     supportsBatches: () => this.supports("pushBatches"),
+    supportsGroups: () => this.supports("batchedGroups"),
     sendOne: (push) => this.#send("queue.push", push, noLimits),
     sendBatch: (batch) =>
       this.#send("queue.pushbatch", batch, { writesCount: batch.payloads.length }),

@@ -190,6 +190,18 @@ export const itemKinds: Readonly<Record<string, ItemKind>> = {
     add: tasks(undefined, ack).add,
     settings: { rate: 1_000_000, ratePeriodMs: hourMs },
   },
+  "fair groups with a turn": {
+    ...tasks((index) => ({ group: `tenant-${index}` }), pop),
+    settings: { groupConcurrency: 2 },
+  },
+  "fair groups with two priorities": {
+    ...tasks((index) => ({ group: `tenant-${index >> 1}`, priority: index % 2 })),
+    settings: { groupConcurrency: 2 },
+  },
+  "fair groups of one task": {
+    ...tasks((index) => ({ group: `tenant-${index}` })),
+    settings: { groupConcurrency: 2 },
+  },
   "tasks of runs": { add: pushForRun },
   "replies to runs": { add: (replica, index) => [pushForRun(replica, index), ack(replica)] },
   "empty queues": queues({ implementation: "fifo" }),

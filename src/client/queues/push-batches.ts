@@ -1,6 +1,6 @@
 /**
  * Sends consecutive pushes with the same queue and options as one request, which has one request
- * id. Each push gets its own outcome.
+ * id. Each push gets its own outcome. From feature level 5 on, their groups may differ.
  *
  * A batch leaves in the next microtask, so it never waits for the event loop. Any other request of
  * the client sends it first, which keeps the order of the calls.
@@ -8,7 +8,7 @@
 import { must } from "../../base/assert.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
-import { present } from "../../base/present.ts";
+import { present, without } from "../../base/present.ts";
 import type { Pushed } from "../../protocol/results/queue-results.ts";
 import type { RequestOf, ResponseOf } from "../../protocol/verbs/requests.ts";
 import { verbs } from "../../protocol/verbs/verbs.ts";
@@ -20,6 +20,7 @@ type Push = RequestOf<"queue.push">;
 /** Sends checked requests at once, and retries them. */
 interface PushSender {
   supportsBatches(): boolean;
+  supportsGroups(): boolean;
   sendOne(push: Push): Promise<Pushed>;
   sendBatch(batch: RequestOf<"queue.pushbatch">): Promise<ResponseOf<"queue.pushbatch">>;
 }
@@ -66,11 +67,11 @@ export class PushBatches {
     this.#open = [];
     this.#openBytes = 0;
     if (batch.length === 1) return this.#sendEach(batch);
-    const { payload: _, ...fields } = must(batch[0]).push;
+    const request = requestOf(batch.map(({ push }) => push));
     this.#sender
-      .sendBatch({ ...fields, payloads: batch.map(({ push }) => push.payload) })
+      .sendBatch(request)
       .then((response) => answer(batch, response))
-      .catch((error: unknown) => this.#fail(batch, error));
+      .catch((error: unknown) => this.#fail(batch, error, request.groups !== undefined));
   }
 
   #fits(push: Push): boolean {
@@ -80,7 +81,9 @@ export class PushBatches {
       this.#open.length < limits.pushBatchMaxCount &&
       this.#openBytes + push.payload.length <= limits.pushBatchMaxBytes &&
       hasOptionsOf(push, first) &&
-      hasOptionsOf(first, push)
+      hasOptionsOf(first, push) &&
+      (push.group === first.group ||
+        (isOneLine(push.group) && isOneLine(first.group) && this.#sender.supportsGroups()))
     );
   }
 
@@ -88,11 +91,12 @@ export class PushBatches {
     for (const { push, resolve, reject } of batch) this.#sender.sendOne(push).then(resolve, reject);
   }
 
-  #fail(batch: readonly PendingPush[], error: unknown): void {
+  #fail(batch: readonly PendingPush[], error: unknown, hasGroups: boolean): void {
     const isTruba = error instanceof TrubaError;
     const isUnknownVerb = isMalformed(error) || (isTruba && error.code === "NOTSUPPORTED");
     // The node has returned with an older version or older data while the batch was waiting.
-    if (isUnknownVerb && !this.#sender.supportsBatches()) return this.#sendEach(batch);
+    const isSupported = hasGroups ? this.#sender.supportsGroups() : this.#sender.supportsBatches();
+    if (isUnknownVerb && !isSupported) return this.#sendEach(batch);
     for (const { reject } of batch) reject(isTruba ? copyOf(error) : error);
   }
 }
@@ -101,8 +105,21 @@ function hasOptionsOf(
   push: Readonly<Record<string, unknown>>,
   other: Readonly<Record<string, unknown>>,
 ): boolean {
-  for (const name in other) if (name !== "payload" && push[name] !== other[name]) return false;
+  for (const name in other)
+    if (name !== "payload" && name !== "group" && push[name] !== other[name]) return false;
   return true;
+}
+
+function isOneLine(group: string | undefined): boolean {
+  return group?.includes("\n") === false;
+}
+
+function requestOf(pushes: readonly Push[]): RequestOf<"queue.pushbatch"> {
+  const { payload: _, ...fields } = must(pushes[0]);
+  const payloads = pushes.map(({ payload }) => payload);
+  if (pushes.every(({ group }) => group === fields.group)) return { ...fields, payloads };
+  const groups = pushes.map(({ group }) => group).join("\n");
+  return { ...without(fields, "group"), payloads, groups };
 }
 
 function answer(batch: readonly PendingPush[], response: ResponseOf<"queue.pushbatch">): void {

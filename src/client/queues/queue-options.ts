@@ -70,8 +70,8 @@ export type TaskOptions = {
    */
   readonly ifExists?: "keep" | "replace";
   /**
-   * A group name of up to 128 bytes. A group's tasks are delivered in order, one at a time; groups
-   * take turns.
+   * A group name of up to 128 bytes. Groups take turns. A group's tasks are delivered in order and
+   * one at a time, unless the queue has a `groupConcurrency`.
    */
   readonly group?: string;
   /** A W3C trace context, passed along with each delivery. */

@@ -66,6 +66,13 @@ export interface QueueOptions<
   readonly dedupWindow?: Duration;
   /** The maximum number of tasks leased at a time, across all consumers. Default: no limit. */
   readonly concurrency?: number;
+  /**
+   * The maximum number of tasks of one `group` that are leased at a time. A delayed or failed task
+   * then does not block its group. Default: one at a time, strictly in push order.
+   *
+   * It needs feature level 5, and cannot be added or removed while grouped tasks are unfinished.
+   */
+  readonly groupConcurrency?: number;
   /** The maximum number of deliveries per period, across all consumers. Default: no limit. */
   readonly rate?: Rate;
   /** How long events and results are kept, 1 s to 30 days. Default: none; 1 h with `result`. */
@@ -92,6 +99,8 @@ export interface QueueChanges {
   readonly deadLetter?: string | null;
   readonly dedupWindow?: Duration;
   readonly concurrency?: number | null;
+  /** It cannot be added or removed while grouped tasks are unfinished. */
+  readonly groupConcurrency?: number | null;
   readonly rate?: Rate | null;
   readonly keep?: Duration | null;
   readonly keepValues?: boolean;

@@ -34,7 +34,7 @@ export interface OrderedTasks {
   readonly lists: readonly TaskList[];
 }
 
-export function listsOf(order: Order): TaskList[] {
+export function listsOf(order: Pick<Order, "each">): TaskList[] {
   const lists: TaskList[] = [];
   order.each((list) => lists.push(list) > 0);
   return lists;

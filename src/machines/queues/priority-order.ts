@@ -1,92 +1,34 @@
-/** The delivery order of a priority queue: a {@link TaskList} for each priority in use. */
-import { must } from "../../base/assert.ts";
+/** The delivery order of a priority queue: its lists, and the numbers of all their tasks. */
 import type { QueueOrder } from "../../protocol/results/queue-results.ts";
 import type { Int64 } from "../../protocol/verbs/requests.ts";
-import { CountedMap, type HeapMeter } from "../../state/heap-meter.ts";
+import type { HeapMeter } from "../../state/heap-meter.ts";
 import { NumberSet } from "../number-set.ts";
-import { SortedRows } from "../sorted-rows.ts";
-import { highWordOf, int64Of, lowWordOf } from "./rows/int64.ts";
-import { type Order, type OrderedTasks, TaskList, listsOf, taskListBytes } from "./order.ts";
+import type { Order, OrderedTasks } from "./order.ts";
+import { PriorityLists } from "./priority-lists.ts";
 
-export class PriorityOrder implements Order {
-  readonly emptyBytes = 600;
-  /** The factor for the sort keys: 1 if the lowest priority is delivered first, otherwise -1. */
-  readonly #sign: 1 | -1;
-  readonly #fifos: CountedMap<Int64, TaskList>;
-  /** High and low word of each priority. */
-  readonly #priorities: SortedRows;
+export class PriorityOrder extends PriorityLists implements Order {
   readonly numbers: NumberSet;
-  /** The most recently used list. */
-  #latest: TaskList | undefined;
 
   constructor(order: QueueOrder, heap: HeapMeter, tasks?: OrderedTasks) {
-    this.#fifos = new CountedMap(heap, taskListBytes);
-    this.#priorities = new SortedRows(2, heap);
+    super(order, heap, tasks?.lists);
     this.numbers = tasks?.numbers ?? new NumberSet(heap);
-    this.#sign = order === "lowest" ? 1 : -1;
-    for (const list of tasks?.lists ?? []) this.#addList(list);
   }
 
-  add(priority: Int64, number: number): void {
-    this.#fifoFor(priority).add(number);
+  override add(priority: Int64, number: number): void {
+    super.add(priority, number);
     this.numbers.add(number);
   }
 
-  leave(priority: Int64, number: number): void {
-    const fifo = must(this.listOf(priority), "the task's priority has no list");
-    fifo.delete(number);
+  override leave(priority: Int64, number: number): void {
+    super.leave(priority, number);
     this.numbers.delete(number);
-    if (fifo.size > 0) return;
-    this.#fifos.delete(priority);
-    this.#latest = undefined;
-    const sign = this.#sign;
-    this.#priorities.delete(sign * highWordOf(priority), sign * lowWordOf(priority));
   }
 
   first(): number {
-    const { size } = this.#priorities;
-    if (size === 0) return 0;
-    return this.#fifoAt(this.#priorities.first(0), this.#priorities.first(1)).first;
-  }
-
-  each(visit: (fifo: TaskList) => boolean, from?: Int64): void {
-    const fromHigh = from === undefined ? -Infinity : this.#sign * highWordOf(from);
-    const fromLow = this.#sign * lowWordOf(from ?? 0);
-    this.#priorities.each(
-      fromHigh - 1,
-      (high, low) => (high === fromHigh && low < fromLow) || visit(this.#fifoAt(high, low)),
-    );
-  }
-
-  listOf(priority: Int64): TaskList | undefined {
-    if (this.#latest?.priority === priority) return this.#latest;
-    const fifo = this.#fifos.get(priority);
-    if (fifo !== undefined) this.#latest = fifo;
-    return fifo;
+    return this.firstList?.first ?? 0;
   }
 
   release(): OrderedTasks {
-    const lists = listsOf(this);
-    for (const { priority } of lists) this.#fifos.delete(priority);
-    this.#priorities.clear();
-    return { numbers: this.numbers, lists };
-  }
-
-  #fifoAt(high: number, low: number): TaskList {
-    return must(this.listOf(int64Of(this.#sign * high, this.#sign * low)));
-  }
-
-  /** Returns the list for this priority, and creates it if needed. */
-  #fifoFor(priority: Int64): TaskList {
-    return this.listOf(priority) ?? this.#addList(new TaskList(priority, this.#fifos.heap));
-  }
-
-  #addList(fifo: TaskList): TaskList {
-    const { priority } = fifo;
-    this.#fifos.set(priority, fifo);
-    const sign = this.#sign;
-    this.#priorities.add(sign * highWordOf(priority), sign * lowWordOf(priority));
-    this.#latest = fifo;
-    return fifo;
+    return { numbers: this.numbers, lists: this.releaseLists() };
   }
 }

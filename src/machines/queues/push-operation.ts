@@ -1,5 +1,7 @@
 /** Encodes a push of one or several tasks. `push.ts` documents the layout. */
 import { createHash } from "node:crypto";
+import { must } from "../../base/assert.ts";
+import { TrubaError } from "../../base/errors.ts";
 import { levelOfFeatures } from "../../base/feature-level.ts";
 import { slotOfAscii } from "../../slots/slots.ts";
 import { canonicalInt64 } from "../../protocol/int64.ts";
@@ -10,6 +12,7 @@ import {
   hasDedupRule,
   isLongKey,
 } from "../../protocol/push-rules.ts";
+import { taskGroup } from "../../protocol/verbs/queue-fields.ts";
 import { type RequestOf, checkBulkPush } from "../../protocol/verbs/requests.ts";
 import { type Operation, type OperationWriter, operationCodes } from "../operation.ts";
 import { dedupExtend, dedupReplace, dedupRuleMark } from "./operations/dedup-rules.ts";
@@ -30,8 +33,10 @@ import { encodeProfile } from "./rows/task-profile.ts";
 export function pushOperation(
   request: Omit<RequestOf<"queue.push">, "payload">,
   payload: Buffer | Buffer[],
+  groups?: readonly string[],
 ): Operation {
-  const { queue, delayMs = 0, expiryMs = 0, dedup, group, traceparent } = request;
+  const { queue, delayMs = 0, expiryMs = 0, dedup, traceparent } = request;
+  const group = groups === undefined ? request.group : "";
   const priority = canonicalInt64(request.priority ?? 0);
   const { key, ifExists, atMs = 0 } = request;
   if (Array.isArray(payload)) checkBulkPush(request);
@@ -64,7 +69,7 @@ export function pushOperation(
     if (dedup !== undefined) writeDedup(writer, dedup);
     if (key !== undefined) writer.u8(ifExists === "replace" ? 1 : 0);
     writeLabel(writer, key);
-    if (Array.isArray(payload)) writePayloads(writer, payload);
+    if (Array.isArray(payload)) writePayloads(writer, payload, groups);
     else writer.bytesOf(payload);
   };
   const { queuePush, queuePushTraced } = operationCodes;
@@ -80,17 +85,33 @@ export function pushOperation(
       isLongKey(dedup) && "longKeys",
       hasRule && "dedupRules",
       profile !== undefined && "taskProfiles",
+      groups !== undefined && "batchedGroups",
     ),
   };
 }
 
 export function pushBatchOperation(
-  request: Omit<RequestOf<"queue.push">, "payload">,
+  request: Omit<RequestOf<"queue.push">, "payload"> & { readonly groups?: string },
   payloads: Buffer[],
 ): Operation {
   // The check of a request ignores unknown fields, and these two would change the layout.
   const { dedup: _, traceparent: __, ...fields } = request;
-  return { ...pushOperation(fields, payloads), code: operationCodes.queuePushBatch };
+  const groups = groupsOf(request, payloads.length);
+  return { ...pushOperation(fields, payloads, groups), code: operationCodes.queuePushBatch };
+}
+
+/** Throws TrubaError BADVALUE unless `groups` is absent, or names a group for each payload. */
+function groupsOf(
+  { group, groups }: { readonly group?: string; readonly groups?: string },
+  count: number,
+): string[] | undefined {
+  if (groups === undefined) return undefined;
+  if (group !== undefined) throw new TrubaError("BADVALUE", "give group or groups, not both");
+  const names = groups.split("\n", count + 1);
+  if (names.length !== count)
+    throw new TrubaError("BADVALUE", `groups must have one line for each of the ${count} payloads`);
+  for (const name of names) must(taskGroup.facts.format)("a line of groups", name);
+  return names;
 }
 
 function writeDedupRule(writer: OperationWriter, push: PushFields): void {
@@ -105,10 +126,16 @@ function writeDedup(writer: OperationWriter, id: string): void {
   writer.short(Buffer.concat([Buffer.of(0xff), createHash("sha256").update(id).digest()]));
 }
 
-function writePayloads(writer: OperationWriter, payloads: readonly Buffer[]): void {
+function writePayloads(
+  writer: OperationWriter,
+  payloads: readonly Buffer[],
+  groups: readonly string[] | undefined,
+): void {
   writer.u16(payloads.length);
   writer.u32(payloads.reduce((most, { length }) => Math.max(most, length), 0));
+  let index = 0;
   for (const payload of payloads) {
+    writeLabel(writer, groups?.[index++]);
     writer.u32(payload.length);
     writer.bytesOf(payload, 0, payload.length);
   }

@@ -29,6 +29,7 @@ export function queueRowSlots(tables: QueueTables): TableSlots[] {
     ...tables.notes.slots(ofTask),
     tables.breakers.slots(ofQueue),
     slotsByKey(tables.dedup.table, ofQueue),
+    slotsByKey(tables.turns.table, ofQueue),
     tables.rates.slots(ofQueue),
     tables.events.slots(ofQueue),
   ];

@@ -20,6 +20,7 @@ import { SortedRows } from "../sorted-rows.ts";
 import { BundleList } from "./bundle-list.ts";
 import { BundleRows } from "./rows/bundle-row.ts";
 import { Deaths, anyDeath } from "./deaths.ts";
+import { FairGroups } from "./fair-groups.ts";
 import { QueueMeter } from "./health/queue-meter.ts";
 import { DedupRows } from "./rows/dedup-rows.ts";
 import { DeliveryRows, dead, delayed, leased, waiting } from "./rows/delivery-row.ts";
@@ -29,10 +30,12 @@ import { Leftovers } from "./rows/leftovers.ts";
 import { NoteRows } from "./rows/note-rows.ts";
 import { QueueState, orderOf } from "./queue.ts";
 import { QueueRows } from "./rows/queue-row.ts";
-import { defaultRules } from "./rows/queue-rules.ts";
+import { defaultRules, haveSameGroupRule } from "./rows/queue-rules.ts";
 import { RateRows } from "./rows/rate-rows.ts";
 import { ReplyRows } from "./rows/reply-rows.ts";
-import { TaskGroups, absent } from "./task-groups.ts";
+import { TurnRows } from "./rows/turn-rows.ts";
+import { SerialGroups } from "./serial-groups.ts";
+import { type TaskGroups, absent } from "./task-groups.ts";
 import { TaskKeys } from "./task-keys.ts";
 import { TrimBudget } from "./trim-budget.ts";
 import { keepRuleIn } from "./rows/task-profile.ts";
@@ -55,6 +58,7 @@ export class QueueTables {
   readonly tasks: TaskRows;
   readonly bundles: BundleRows;
   readonly deliveries: DeliveryRows;
+  readonly turns: TurnRows;
   readonly dedup: DedupRows;
   readonly notes: NoteRows;
   readonly rates: RateRows;
@@ -118,6 +122,10 @@ export class QueueTables {
     this.tasks = new TaskRows(state);
     this.bundles = new BundleRows(state);
     this.deliveries = new DeliveryRows(state);
+    this.turns = new TurnRows(state, this.tasks, (queue, group, turn) => {
+      const groups = this.#byNumber.get(queue)?.groups;
+      if (groups instanceof FairGroups) groups.turnChanged(group, turn);
+    });
     this.dedup = new DedupRows(state);
     this.notes = new NoteRows(state, context);
     this.breakers = new Breakers(state, {
@@ -347,7 +355,11 @@ export class QueueTables {
   }
 
   #createGroups({ rules }: QueueState): TaskGroups {
-    const groups = new TaskGroups(this, orderOf(rules, this.#heap), this.#heap);
+    const line = orderOf(rules, this.#heap);
+    const groups =
+      rules.groupConcurrency === null
+        ? new SerialGroups(this, line, this.#heap)
+        : new FairGroups(this, line, this.#heap, rules);
     this.#heap.bytes += groups.emptyBytes;
     return groups;
   }
@@ -380,9 +392,16 @@ export class QueueTables {
 
   #queueAltered(row: QueueState["row"]): void {
     const queue = must(this.#byNumber.get(row.number));
-    const before = this.allowance(queue);
+    const allowance = this.allowance(queue);
+    const { groups, rules, unblockedCount } = queue;
     queue.row = row;
-    if (this.allowance(queue) > before) this.#limitLifted(queue);
+    if (groups !== undefined && !haveSameGroupRule(rules, row.rules)) {
+      assert(groups.count === 0, "the rule of groups changes while they have tasks");
+      this.#heap.bytes -= groups.emptyBytes;
+      queue.groups = this.#createGroups(queue);
+    } else if (groups instanceof FairGroups) groups.setRules(row.rules);
+    if (this.allowance(queue) > allowance || queue.unblockedCount > unblockedCount)
+      this.#limitLifted(queue);
     this.onEvent?.(queue.name);
   }
 

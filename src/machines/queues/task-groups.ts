@@ -1,17 +1,17 @@
 /**
- * The in-memory index of one queue's task groups. A group delivers one task at a time, oldest
- * first.
+ * The in-memory index of one queue's task groups. It is derived from the rows.
  *
- * A group is *in line* for delivery while none of its tasks is leased and its oldest task is
- * waiting. Its place in line is that task's turn (`delivery-row.ts`), or else the task's number.
- * Both are operation numbers, so groups can be compared directly with ungrouped tasks. The whole
- * index is derived from the rows.
+ * Groups that can deliver a task wait in a *line*, ordered by the priority of that task and then by
+ * their *place*. The place is the group's turn, or else the number of the task. Both are operation
+ * numbers, so groups can be compared directly with ungrouped tasks. `serial-groups.ts` and
+ * `fair-groups.ts` decide when a group is in line, and when it gets a new turn.
  */
 import { must } from "../../base/assert.ts";
 import type { Int64 } from "../../protocol/verbs/requests.ts";
-import { CountedMap, type HeapMeter, mapEntryBytes, stringBytes } from "../../state/heap-meter.ts";
-import { NumberSet, numberSetBytes } from "../number-set.ts";
-import { type DeliveryRows, dead, leased, waiting } from "./rows/delivery-row.ts";
+import { CountedMap, type HeapMeter } from "../../state/heap-meter.ts";
+import { NumberSet } from "../number-set.ts";
+import { PlaceMap, placeMapBytes } from "./place-map.ts";
+import { type DeliveryRows, dead, waiting } from "./rows/delivery-row.ts";
 import type { Order } from "./order.ts";
 import type { TaskRows } from "./rows/task-row.ts";
 
@@ -21,67 +21,74 @@ import type { TaskRows } from "./rows/task-row.ts";
  */
 export const absent = dead;
 
-/** The numbers of the waiting, delayed and leased tasks of one group. */
-class TaskGroup extends NumberSet {
+export interface TaskGroup {
   readonly name: string;
-  /** Its memory, with its entries by name and by place or lease. */
+  /** Its memory without tasks, including its entries in the index. */
   readonly bytes: number;
-  /** The leased task, or 0. */
-  leased = 0;
-  /** The group's place in line, or 0 while it is not in line. */
-  place = 0;
-  priority: Int64 = 0;
-
-  constructor(name: string, heap: HeapMeter) {
-    super(heap);
-    this.name = name;
-    this.bytes = numberSetBytes + 40 + stringBytes(name) + 2 * mapEntryBytes;
-  }
+  /** The task that it delivers next. */
+  readonly first: number;
+  readonly waitingCount: number;
+  readonly leasedCount: number;
+  /** Its place in line, or 0 while it is not in line. */
+  place: number;
+  /** The priority with which it has entered the line. */
+  priority: Int64;
 }
 
-export class TaskGroups {
+export interface GroupRows {
+  readonly tasks: TaskRows;
+  readonly deliveries: DeliveryRows;
+}
+
+export abstract class TaskGroups<Group extends TaskGroup = TaskGroup> {
   /** All waiting tasks that belong to a group, including those that are blocked. */
   readonly waiting: NumberSet;
-  readonly #tasks: TaskRows;
-  readonly #deliveries: DeliveryRows;
+  protected readonly tasks: TaskRows;
+  protected readonly deliveries: DeliveryRows;
+  protected readonly heap: HeapMeter;
+  /** Groups by their leased tasks, so that settling a task needs no lookup by name. */
+  protected readonly byLeased = new Map<number, Group>();
+  readonly #byName = new Map<string, Group>();
+  readonly #byPlace: PlaceMap<Group>;
   #line: Order;
-  readonly #heap: HeapMeter;
-  readonly #byName = new Map<string, TaskGroup>();
-  readonly #byPlace = new Map<number, TaskGroup>();
-  /** Groups by their leased task, so that settling a task needs no lookup by name. */
-  readonly #byLeased = new Map<number, TaskGroup>();
   /** How many waiting tasks have each priority other than 0, and their sum. */
   readonly #prioritized: CountedMap<Int64, number>;
   #prioritizedCount = 0;
   /** The group most recently seen at the front of the line. Its task is usually leased next. */
-  #front: TaskGroup | undefined;
+  #front: Group | undefined;
 
-  constructor(
-    rows: { readonly tasks: TaskRows; readonly deliveries: DeliveryRows },
-    line: Order,
-    heap: HeapMeter,
-  ) {
+  constructor(rows: GroupRows, line: Order, heap: HeapMeter) {
     this.waiting = new NumberSet(heap);
     this.#prioritized = new CountedMap(heap, 0);
-    this.#heap = heap;
-    this.#tasks = rows.tasks;
-    this.#deliveries = rows.deliveries;
+    this.heap = heap;
+    this.#byPlace = new PlaceMap(heap);
+    this.tasks = rows.tasks;
+    this.deliveries = rows.deliveries;
     this.#line = line;
   }
 
   /** The memory of the index without groups. */
   get emptyBytes(): number {
-    return 900 + this.#line.emptyBytes;
+    return 700 + placeMapBytes + this.#line.emptyBytes;
   }
 
+  /** The number of groups with unfinished tasks. */
   get count(): number {
     return this.#byName.size;
   }
 
-  /** The number of waiting tasks that are blocked by another task in their group. */
-  get blockedCount(): number {
-    return this.waiting.size - this.#byPlace.size;
+  get all(): Iterable<TaskGroup> {
+    return this.#byName.values();
   }
+
+  /** How many of the waiting tasks are certain to be held back by other tasks of their groups. */
+  abstract get blockedCount(): number;
+
+  /** Returns the task of its group that a waiting task has to wait for, or 0. */
+  abstract blockerOf(number: number): number;
+
+  /** Records a task's state change. Returns whether its group can deliver more tasks than before. */
+  abstract changed(number: number, task: number, from: number, to: number): boolean;
 
   waitingWith(priority: Int64): number {
     if (priority === 0) return this.waiting.size - this.#prioritizedCount;
@@ -99,91 +106,75 @@ export class TaskGroups {
     this.#front = group;
     if (group === undefined) return single;
     if (single === 0) return group.first;
-    const priority = this.#tasks.priorityOf(this.#tasks.find(single));
+    const priority = this.tasks.priorityOf(this.tasks.find(single));
     if (priority === group.priority) return single < group.place ? single : group.first;
     const isLower = priority < group.priority;
     return isLower === lowestFirst ? single : group.first;
   }
 
-  /** Returns the task that gets the group's turn when this one is removed, or 0 if none does. */
-  successor(number: number, task: number): number {
-    const group = this.#byLeased.get(number) ?? this.#byName.get(must(this.#tasks.groupOf(task)));
-    if (group === undefined || group.size === 1) return 0;
-    if ((group.leased || group.first) !== number) return 0;
-    return group.first === number ? group.nextAbove(number) : group.first;
+  /** `task` is the address of its first task. */
+  protected abstract newGroup(name: string, task: number): Group;
+
+  /** The number of groups in line. */
+  protected get lineLength(): number {
+    return this.#byPlace.size;
   }
 
-  /** Returns the task of its group that a waiting task has to wait for, or 0. */
-  blockerOf(number: number): number {
-    const task = this.#tasks.find(number);
-    const name = task === 0 ? undefined : this.#tasks.groupOf(task);
-    const group = name === undefined ? undefined : must(this.#byName.get(name));
-    const blocker = group === undefined ? number : group.leased || group.first;
-    return blocker === number ? 0 : blocker;
+  protected named(name: string): Group | undefined {
+    return this.#front?.name === name ? this.#front : this.#byName.get(name);
   }
 
-  /** Records a task's state change. Returns whether its group has entered the line. */
-  changed(number: number, task: number, from: number, to: number): boolean {
-    if (from === to) return false;
-    const group = from === leased ? must(this.#byLeased.get(number)) : this.#groupOf(number, task);
-    if (from === absent) group.add(number);
-    const isBehind = number !== group.first && from !== leased && to !== leased;
-    if (to === absent) group.delete(number);
-    if (from === waiting) this.waiting.delete(number);
-    if (to === waiting) this.waiting.add(number);
-    if (from === waiting || to === waiting) this.#countPriority(task, to === waiting ? 1 : -1);
-    if (isBehind) return false;
-    if (from === leased) {
-      group.leased = 0;
-      this.#byLeased.delete(number);
-    } else if (to === leased) {
-      group.leased = number;
-      this.#byLeased.set(number, group);
-    }
-    this.#leaveLine(group);
-    if (group.size > 0) return this.#maybeEnterLine(group);
-    this.#byName.delete(group.name);
-    this.#heap.bytes -= group.bytes;
-    return false;
+  /** Returns the group of an unfinished task, or `undefined` if it has none. */
+  protected groupOfTask(number: number): Group | undefined {
+    const task = this.tasks.find(number);
+    return task !== 0 && this.tasks.isGrouped(task) ? this.groupFor(number, task) : undefined;
   }
 
-  #countPriority(task: number, sign: 1 | -1): void {
-    const priority = this.#tasks.priorityOf(task);
-    if (priority === 0) return;
-    this.#prioritizedCount += sign;
-    const count = this.waitingWith(priority) + sign;
-    if (count === 0) this.#prioritized.delete(priority);
-    else this.#prioritized.set(priority, count);
-  }
-
-  #groupOf(number: number, task: number): TaskGroup {
+  /** Returns the group of the task at this address, and creates it if needed. */
+  protected groupFor(number: number, task: number): Group {
     if (this.#front?.first === number) return this.#front;
-    const name = must(this.#tasks.groupOf(task));
+    const name = must(this.tasks.groupOf(task));
     let group = this.#byName.get(name);
     if (group === undefined) {
-      group = new TaskGroup(name, this.#heap);
-      this.#heap.bytes += group.bytes;
+      group = this.newGroup(name, task);
+      this.heap.bytes += group.bytes;
       this.#byName.set(name, group);
     }
     return group;
   }
 
-  #leaveLine(group: TaskGroup): void {
-    if (group.place === 0) return;
-    this.#line.leave(group.priority, group.place);
-    this.#byPlace.delete(group.place);
-    group.place = 0;
+  /** The group must have no task, and must have left the line. */
+  protected dropGroup(group: Group): void {
+    this.#byName.delete(group.name);
+    if (this.#front === group) this.#front = undefined;
+    this.heap.bytes -= group.bytes;
   }
 
-  #maybeEnterLine(group: TaskGroup): boolean {
-    if (group.leased !== 0) return false;
-    const { first } = group;
-    const delivery = this.#deliveries.find(first);
-    if (this.#deliveries.stateAt(delivery) !== waiting) return false;
-    group.place = this.#deliveries.turnAt(delivery) || first;
-    group.priority = this.#tasks.priorityOf(this.#tasks.find(first));
-    this.#line.add(group.priority, group.place);
-    this.#byPlace.set(group.place, group);
-    return true;
+  /** Returns by how much the change increases the number of waiting tasks. */
+  protected countWaiting(number: number, priority: Int64, from: number, to: number): number {
+    if (from !== waiting && to !== waiting) return 0;
+    const sign = to === waiting ? 1 : -1;
+    if (to === waiting) this.waiting.add(number);
+    else this.waiting.delete(number);
+    if (priority === 0) return sign;
+    this.#prioritizedCount += sign;
+    const count = this.waitingWith(priority) + sign;
+    if (count === 0) this.#prioritized.delete(priority);
+    else this.#prioritized.set(priority, count);
+    return sign;
+  }
+
+  /** Moves a group to a place in line, or out of the line if `place` is 0. */
+  protected setPlace(group: Group, place: number, priority: Int64 = 0): void {
+    if (group.place === place && group.priority === priority) return;
+    if (group.place !== 0) {
+      this.#line.leave(group.priority, group.place);
+      this.#byPlace.delete(group.place);
+    }
+    group.place = place;
+    group.priority = priority;
+    if (place === 0) return;
+    this.#line.add(priority, place);
+    this.#byPlace.set(place, group);
   }
 }

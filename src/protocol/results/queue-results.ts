@@ -76,6 +76,8 @@ export type QueueStats = {
   readonly onDead?: boolean;
   /** How many of the newest events are kept, if the queue sets a limit. */
   readonly maxEvents?: number;
+  /** The maximum number of leased tasks in each group, if the queue sets it. */
+  readonly groupConcurrency?: number;
   /** Whether the queue is late, failing or slow. Absent in lists, and from nodes before 0.8.0. */
   readonly health?: QueueHealth;
 };
@@ -158,6 +160,7 @@ export type QueueSettings = {
   readonly keepDeadCount?: number | null;
   readonly onDead?: boolean;
   readonly maxEvents?: number | null;
+  readonly groupConcurrency?: number | null;
 };
 
 /** A delivery that ended without an acknowledgement. */

@@ -37,7 +37,7 @@ export const { leaseMs } = constantStats;
 
 export const atMs = moment("earliest delivery time, by the wall clock");
 export const taskGroup = text(
-  "group name; tasks in a group are delivered in order, one at a time",
+  "group name; groups take turns, and their tasks are delivered in order, one at a time, unless the queue has a group concurrency",
   { format: textUpTo(limits.taskGroupMaxBytes) },
 );
 export const traceparent = text("W3C trace context, returned with each delivery", {

@@ -199,6 +199,21 @@ const rows = {
     option: "concurrency",
     form: { label: "Concurrency", hint: "Maximum leased tasks across all workers." },
   },
+  groupConcurrency: {
+    field: count(
+      "maximum number of leased tasks in each group, which then keeps no strict order (default: one at a time, in order)",
+      { min: 1, max: limits.queueSizeMaxCount, example: 4 },
+    ).orNull(),
+    word: "GROUPCONCURRENCY",
+    default: null,
+    level: 5,
+    stored: { tag: 1 },
+    option: "groupConcurrency",
+    form: {
+      label: "Group concurrency",
+      hint: "Maximum leased tasks per group. If empty, one at a time, in order.",
+    },
+  },
   dedupMs: {
     field: duration("how long a deduplication id is remembered (default: 5m)", {
       max: limits.dedupMaxMs,

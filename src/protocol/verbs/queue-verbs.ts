@@ -192,7 +192,16 @@ export const queueVerbs = defineVerbs(common, {
     traits: { partition: "queue", effect: "adds", waits: false, traced: false, level: 4 },
     since: "0.7.0",
     help: "For libraries: add several tasks with the same options, as if each were pushed alone. Payloads that are too large are skipped, and the others are added in order until the queue is full.",
-    request: { queue, payloads, ...batchedOptions, ...keepRules },
+    request: {
+      queue,
+      payloads,
+      ...batchedOptions,
+      ...keepRules,
+      groups: text("instead of GROUP: the group of each task, one per line").featureOption(
+        "batchedGroups",
+        "GROUPS",
+      ),
+    },
     response: {
       task: task.with({
         help: "number of the first added task; the others are numbered consecutively",

@@ -94,7 +94,9 @@ class Sample {
       ratePeriodMs: 60_000,
     };
     await this.#write("queue.create", { queue, ...policies });
-    await this.#write("queue.create", { queue: other });
+    await this.#write("queue.create", { queue: other, groupConcurrency: 2 });
+    await this.#write("queue.push", { queue: other, payload: Buffer.from("turn"), group: "g" });
+    await this.#world.call("queue.pop", { queue: other });
     let task = 0;
     for (let i = 0; i < 8; i++) {
       const extra = [{}, { group: "g" }, { dedup: `d${i}` }, { delayMs: 30_000 }][i % 4];

@@ -93,17 +93,19 @@ export class HealthCheck {
     if (!hasWaited) return {};
     if (isStalled && !isOld(failedAtMs)) return { late: "failures" };
     const blockedBy = this.#blocker;
+    const isFair = queue.rules.groupConcurrency !== null;
     if (blockedBy !== 0) {
       const { deliveries } = tables;
       const delivery = deliveries.find(blockedBy);
       const isLeased = deliveries.stateAt(delivery) === leased;
       if (isLeased && isOld(deliveries.leasedAt(delivery) ?? this.#nowMs))
         return { late: "hung", blockedBy };
-      if (deliveries.deliveriesAt(delivery) > Number(isLeased))
+      if (!isFair && deliveries.deliveriesAt(delivery) > Number(isLeased))
         return { late: "failures", blockedBy };
     }
     if (this.#trend().growing !== true) return {};
-    return { late: tables.allowance(queue) === 0 ? "limit" : "backlog" };
+    const isLimited = tables.allowance(queue) === 0 || (isFair && queue.unblockedCount === 0);
+    return { late: isLimited ? "limit" : "backlog" };
   }
 
   /**

@@ -85,6 +85,9 @@ export function popTasks(
     }
     openBundle(tables, number);
     const flags = deliveryFlags(tables, queue, number);
+    // A new operation number places the group after all tasks that are currently waiting.
+    if (queue.rules.groupConcurrency !== null && tables.tasks.isGrouped(task))
+      tables.turns.put(task, ++moment.number);
     const delivered = leaseTask(tables, number, task, terms);
     tables.meter.delivered(queue, number, delivered.pushedAtMs);
     if (expiry !== 0 && supports(tables.context.level(), "recalls"))

@@ -50,7 +50,7 @@ interface Push {
   readonly delayMs: number;
   readonly expiryMs: number;
   readonly atMs: number;
-  readonly group: Buffer | undefined;
+  group: Buffer | undefined;
 }
 
 /** What the tasks of one operation have in common. */
@@ -139,7 +139,10 @@ export function pushTask(
   return { kind: "pushed", task: number, duplicate: false };
 }
 
-/** Body: as a bulk push without a dedup id. Each payload is accepted or refused on its own. */
+/**
+ * Body: as a bulk push without a dedup id. Each payload is accepted or refused on its own. If the
+ * group is empty, each payload's length follows a group of its own.
+ */
 export function pushBatch(
   tables: QueueTables,
   operation: OperationReader,
@@ -156,9 +159,11 @@ export function pushBatch(
   const payloadsCount = operation.u16();
   const limit = payloadLimit(queue);
   const maxPayloadBytes = operation.u32() > limit ? limit : undefined;
+  const hasOwnGroups = push.group?.length === 0;
   let count = 0;
   let full: string | undefined;
   for (let i = 0; i < payloadsCount && full === undefined; i++) {
+    if (hasOwnGroups) push.group = readLabel(operation);
     const payload = operation.bytes(operation.u32());
     if (payload.length > limit) continue;
     full = fullError(queue, push.group, 1)?.text;

@@ -4,11 +4,13 @@ import { present } from "../../../base/present.ts";
 import type { QueueEvent } from "../../../protocol/verbs/requests.ts";
 import type { TaskReply } from "../../../protocol/workflow-history.ts";
 import type { Moment } from "../../machine.ts";
+import { FairGroups } from "../fair-groups.ts";
 import { dead, leased, waiting } from "../rows/delivery-row.ts";
 import { eventDeadline } from "../rows/event-rows.ts";
 import { applyKeepRule } from "./kept-tasks.ts";
 import type { QueueTables } from "../queue-tables.ts";
 import type { QueueState } from "../queue.ts";
+import { SerialGroups } from "../serial-groups.ts";
 
 /** A queue event without its task and timestamp. */
 export interface TaskEventDetails {
@@ -90,6 +92,8 @@ export function announceEnd(
 ): void {
   const queue = tables.queueOf(task);
   if (tables.replies.has(number)) replyToRun(tables, queue, number, end);
+  const isGrouped = queue.groups !== undefined && tables.tasks.isGrouped(task);
+  if (isGrouped && endsTurn(tables, queue, number, task)) tables.turns.remove(task);
   if (queue.wasDeleted) return;
   tables.dedup.release(number, end === cancelled || end === purged ? "removed" : "ended");
   const { deliveries } = tables;
@@ -104,13 +108,27 @@ export function announceEnd(
     if (replacement !== 0 && deliveries.stateAt(deliveries.find(replacement)) === waiting)
       tables.meter.ready(queue, replacement);
   }
-  if (queue.groups === undefined || !tables.tasks.isGrouped(task)) return;
+  if (!isGrouped || !(queue.groups instanceof SerialGroups)) return;
   const next = queue.groups.successor(number, task);
   if (next === 0) return;
   const delivery = deliveries.find(next);
   // A new operation number places the group after all tasks that are currently waiting.
   if (deliveries.stateAt(delivery) === waiting)
     deliveries.putTurn(next, deliveries.deliveriesAt(delivery), ++moment.number);
+}
+
+/**
+ * Whether the turn of a fair group ends with this task. After a restart, a deleted queue no longer
+ * knows its kind of groups, so any of its tasks removes the turn.
+ */
+function endsTurn(
+  { deliveries }: QueueTables,
+  { groups, wasDeleted }: QueueState,
+  number: number,
+  task: number,
+): boolean {
+  if (wasDeleted || !(groups instanceof FairGroups)) return wasDeleted;
+  return deliveries.stateAt(deliveries.find(number)) !== dead && groups.isOnlyTask(number, task);
 }
 
 /** A move is not an end for the run. */

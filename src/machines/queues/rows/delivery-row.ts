@@ -6,7 +6,7 @@
  *                     plus 8 if it is also delayed until the leased task of its key ends
  *             1  u32  deliveries so far
  *             5  f64  log time at which the delay or the lease ends, ms; 0 = neither
- *                     for a waiting task: its turn (`task-groups.ts`); 0 = none
+ *                     for a waiting task: its turn (`serial-groups.ts`); 0 = none
  *            13  f64  number of the operation that delivered it, while it is leased
  *            21       its owner, if any: f64 node, f64 incarnation, f64 connection
  *
@@ -124,7 +124,7 @@ export class DeliveryRows {
     return this.#stateByte(address) === delayed && this.deliveriesAt(address) > 0;
   }
 
-  /** Returns the turn of a waiting task (see `task-groups.ts`), or 0. */
+  /** Returns the turn of a waiting task (see `serial-groups.ts`), or 0. */
   turnAt(address: number): number {
     return this.dueAt(address);
   }

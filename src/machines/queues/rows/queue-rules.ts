@@ -140,3 +140,8 @@ function withoutDefaults(values: Partial<PolicyValues>): Partial<PolicyValues> {
   const set = policies.filter((each) => values[each.name] !== each.default);
   return Object.fromEntries(set.map(({ name }) => [name, values[name]]));
 }
+
+/** Whether groups are serial under both rules, or have a `groupConcurrency` under both. */
+export function haveSameGroupRule(a: QueueRules, b: QueueRules): boolean {
+  return (a.groupConcurrency === null) === (b.groupConcurrency === null);
+}

@@ -224,6 +224,16 @@ export class TaskRows {
     return this.#text(address, flagGroup);
   }
 
+  /** Copies the name of the task's group to `target` at offset `at`. Returns the end offset. */
+  copyGroup(address: number, target: Buffer, at: number): number {
+    const buffer = this.table.slab.buffer(address);
+    const text = this.#startOf(address, flagGroup);
+    const last = textEnd(buffer, text);
+    let end = at;
+    for (let i = textStart(buffer, text); i < last; i++) target[end++] = buffer[i] as number;
+    return end;
+  }
+
   traceparentOf(address: number): string | undefined {
     return this.#text(address, flagTrace);
   }
