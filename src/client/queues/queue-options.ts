@@ -19,8 +19,8 @@ export interface PushOptions extends WriteOptions, TaskOptions {}
 
 /**
  * Whether a task is kept after its end. A kept task keeps its key, until something removes it. With
- * limits, it is kept, and its end removes the queue's tasks that ended in the same way at least `for`
- * ago, or before the newest `count`.
+ * `for`, it is removed that long after its end. With `count`, its end removes all but that many of
+ * the queue's tasks that ended in the same way, except those whose rule has only a `for`.
  */
 export type KeepRule = boolean | { readonly for?: Duration; readonly count?: number };
 

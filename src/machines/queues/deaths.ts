@@ -16,6 +16,7 @@ import { SortedRows, sortedRowsBytes } from "../sorted-rows.ts";
 import type { QueueState } from "./queue.ts";
 import type { Death, DeliveryRows } from "./rows/delivery-row.ts";
 import type { QueueRules } from "./rows/queue-rules.ts";
+import { isCounted, keepRuleIn, keepTimeOf } from "./rows/task-profile.ts";
 import { TaskRows, taskReferences } from "./rows/task-row.ts";
 
 export const deadCopyReferences = {
@@ -45,6 +46,8 @@ export class Deaths {
   readonly removals: SortedRows;
   /** Rows of (end of a hook's lease or back-off, number). */
   readonly hookDeadlines: SortedRows;
+  /** Rows of (time at which its own `keepDead.for` ends, number of a dead task). */
+  readonly deadlines: SortedRows;
   /** The copies of removed tasks, by the number of their queue. */
   readonly removed: CountedMap<number, NumberSet>;
   /** Rows of (number of a dead letter, number of its copy). */
@@ -56,9 +59,10 @@ export class Deaths {
     this.#parts = parts;
     this.removals = new SortedRows(2, state.heap);
     this.hookDeadlines = new SortedRows(2, state.heap);
+    this.deadlines = new SortedRows(2, state.heap);
     this.removed = new CountedMap(state.heap, numberSetBytes);
     this.#copyNumbers = new SortedRows(2, state.heap);
-    this.#byQueue = new CountedMap(state.heap, 4 * sortedRowsBytes + numberSetBytes);
+    this.#byQueue = new CountedMap(state.heap, 4 * sortedRowsBytes + 2 * numberSetBytes);
     this.copies = new TaskRows(state, deadCopyReferences.id);
     this.copies.table.onChange = (before, after) => {
       if (before !== 0) this.indexRow(this.copies, before, "delete");
@@ -81,6 +85,11 @@ export class Deaths {
     return { diedAtMs: rows.first(), number: rows.first(1) };
   }
 
+  /** Returns the counted task that died first, if the queue has at least `count`, or else 0. */
+  firstBeyondCount(queue: number, count: number): number {
+    return this.#byQueue.get(queue)?.firstBeyondCount(count) ?? 0;
+  }
+
   /** Returns the number of the queue's copy of a dead letter, or 0. */
   copyOf(queue: number, task: number): number {
     let found = 0;
@@ -101,7 +110,13 @@ export class Deaths {
     if (deaths === undefined)
       this.#byQueue.set(queue, (deaths = new QueueDeaths(this.#byQueue.heap)));
     deaths.index(number, death, change);
-    if (death.copyOf !== 0) this.#copyNumbers[change](death.copyOf, number);
+    if (death.copyOf === 0) {
+      const rule = keepRuleIn(rows.overridesOf(task), "dead");
+      const dueMs = death.diedAtMs + keepTimeOf(rule);
+      if (dueMs < Infinity) this.deadlines[change](dueMs, number);
+      if (!isCounted(rule)) deaths.uncounted[change](number);
+      else if (change === "add") deaths.noteCounted(death.diedAtMs);
+    } else this.#copyNumbers[change](death.copyOf, number);
     if (death.copyOf === number) changeSet(this.removed, queue, change, number);
     if (death.hookUntilMs !== 0) this.hookDeadlines[change](death.hookUntilMs, number);
     const name = change === "add" && isReady(death) && this.#parts.queueOf(queue)?.name;
@@ -123,6 +138,10 @@ export class Deaths {
 /** One queue's deaths. Each is in one set of (time of death, number), and most need no more memory. */
 class QueueDeaths {
   planned = never;
+  /** The dead tasks that do not count towards the `count` of a task's own rule. */
+  readonly uncounted: NumberSet;
+  /** No counted task has died before this time. It spares a search the older uncounted ones. */
+  #countedSinceMs = Infinity;
   readonly #untried: SortedRows;
   /** Their hook has started, but they are not reported yet. */
   readonly #tried: SortedRows;
@@ -132,6 +151,7 @@ class QueueDeaths {
   readonly #otherReady: NumberSet;
 
   constructor(heap: HeapMeter) {
+    this.uncounted = new NumberSet(heap);
     this.#untried = new SortedRows(2, heap);
     this.#tried = new SortedRows(2, heap);
     this.#reported = new SortedRows(2, heap);
@@ -151,6 +171,24 @@ class QueueDeaths {
     const rows = this.#setOf(death);
     rows[change](death.diedAtMs, number);
     if (rows !== this.#untried && isReady(death)) this.#otherReady[change](number);
+  }
+
+  noteCounted(diedAtMs: number): void {
+    this.#countedSinceMs = Math.min(this.#countedSinceMs, diedAtMs);
+  }
+
+  firstBeyondCount(count: number): number {
+    const { uncounted } = this;
+    if (this.#deadCount - uncounted.size < count) return 0;
+    let [firstMs, first] = never;
+    for (const rows of [this.#untried, this.#tried, this.#reported])
+      rows.each(this.#countedSinceMs - 1, (diedAtMs, number) => {
+        if (uncounted.nextAbove(number - 1) === number) return diedAtMs <= firstMs;
+        if ((diedAtMs - firstMs || number - first) < 0) [firstMs, first] = [diedAtMs, number];
+        return false;
+      });
+    this.#countedSinceMs = firstMs;
+    return first;
   }
 
   ready(maxCount: number): number[] {

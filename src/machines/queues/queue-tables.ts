@@ -7,6 +7,7 @@
  * a task, and remove it last when removing the task. Then the task hook always sees the state.
  */
 import { assert, must } from "../../base/assert.ts";
+import { supports } from "../../base/feature-level.ts";
 import { limits } from "../../base/limits.ts";
 import type { Steps } from "../../base/time/steps.ts";
 import { CountedMap, type HeapMeter } from "../../state/heap-meter.ts";
@@ -38,7 +39,7 @@ import { SerialGroups } from "./serial-groups.ts";
 import { type TaskGroups, absent } from "./task-groups.ts";
 import { TaskKeys } from "./task-keys.ts";
 import { TrimBudget } from "./trim-budget.ts";
-import { keepRuleIn } from "./rows/task-profile.ts";
+import { type KeepLimits, keepRuleIn } from "./rows/task-profile.ts";
 import { TaskRows } from "./rows/task-row.ts";
 
 const breakersTableId = 55;
@@ -267,12 +268,26 @@ export class QueueTables {
    */
   keepingOf({ number, rules }: QueueState, task: number) {
     const rule = keepRuleIn(this.overridesOf(task), "done");
-    const trims =
-      typeof rule === "object" && this.done.firstBeyond(number, rule, this.#moment.timestamp) !== 0;
-    const shrinks = trims && must(this.done.byQueue.get(number)).size > rule.count;
+    const trims = typeof rule === "object" && this.firstDoneBeyond(number, rule) !== 0;
+    const { done } = this;
+    const shrinks =
+      trims &&
+      (this.hasOwnKeepTimes ? done.countedIn(number) : must(done.byQueue.get(number)).size) >
+        rule.count;
     const sparedCount = rule && !trims ? 0 : this.events.pinnedCountOf(number);
     const keptCount = shrinks ? 0 : this.events.countOf(number) - sparedCount;
     return { isKept: Boolean(rule ?? rules.keepValues), trims, keptCount };
+  }
+
+  get hasOwnKeepTimes(): boolean {
+    return supports(this.context.level(), "ownKeepTimes");
+  }
+
+  /** Returns the done task that the ack of a task with these limits would remove first, or 0. */
+  firstDoneBeyond(queue: number, rule: KeepLimits): number {
+    return this.hasOwnKeepTimes
+      ? this.done.firstBeyondCount(queue, rule.count)
+      : this.done.firstBeyond(queue, rule, this.#moment.timestamp);
   }
 
   /** Wakes the queues that may have waited for room. */
@@ -284,9 +299,9 @@ export class QueueTables {
         this.#notifyReady(queue);
   }
 
-  /** Time alone can let a waiting task's `keepDone` make room, and no deadline marks that. */
+  /** At level 4, time alone can let a task's `keepDone` make room, and no deadline marks that. */
   nextRoomCheck(): number {
-    if (!this.context.pressure.has("refusesResults")) return Infinity;
+    if (!this.context.pressure.has("refusesResults") || this.hasOwnKeepTimes) return Infinity;
     for (const queue of this.done.byQueue.keys())
       if (this.events.pinnedCountOf(queue) > 0 && this.existing(queue)?.count(waiting))
         return Math.max(this.#moment.timestamp, this.#roomCheckedMs + limits.keptRoomCheckMs);

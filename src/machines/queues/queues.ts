@@ -26,6 +26,7 @@ import { handleDeadTasks, registerHook, reportDeaths } from "./operations/dead-t
 import { endDelay, retryTasks } from "./operations/delays.ts";
 import { nextTask } from "./operations/failure-credit.ts";
 import { giveBack, holderDisconnected, leaseEnded, notHandled } from "./operations/give-back.ts";
+import { expireKeptTasks, nextKeptExpiry } from "./operations/kept-expiry.ts";
 import { mayPrefetch, popTasks } from "./operations/pop.ts";
 import { cancelTask, moveTask } from "./operations/move.ts";
 import { pushBatch, pushTask } from "./operations/push.ts";
@@ -300,6 +301,7 @@ export class QueueMachine implements TimedMachine, Holder {
       this.#tables.replies.stopDeadlines.first(),
       delays.first(),
       nextExpiry(this.#tables),
+      nextKeptExpiry(this.#tables),
       dedup.deadlines.nextDue(),
       rates.deadlines.nextDue(),
       this.#tables.breakers.nextDue(this.#moment.timestamp),
@@ -324,6 +326,7 @@ export class QueueMachine implements TimedMachine, Holder {
     for (; rows < maxRows && tables.delays.first() <= timestamp; rows++)
       endDelay(tables, tables.delays.first(1), tables.delays.first());
     rows += expireTasks(tables, moment, maxRows - rows);
+    rows += expireKeptTasks(tables, moment, maxRows - rows);
     rows += tables.dedup.deadlines.forget(timestamp, maxRows - rows);
     rows += tables.breakers.handleDue(timestamp, maxRows - rows);
     if (tables.context.pressure.has("refusesResults")) tables.roomChanged();

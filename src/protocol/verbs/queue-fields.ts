@@ -225,7 +225,7 @@ export const keepRules = {
   keepDoneForMs: keptMs.featureOption(
     "taskProfiles",
     "KEEPDONEFOR",
-    "keep the task once it is done, and then remove the queue's done tasks of at least this age",
+    "keep the task for this long once it is done",
   ),
   keepDoneCount: keptCount.featureOption(
     "taskProfiles",
@@ -238,7 +238,7 @@ export const keepRules = {
   keepDeadForMs: keptMs.featureOption(
     "taskProfiles",
     "KEEPDEADFOR",
-    "keep the task once it is dead, and then remove the queue's dead tasks of at least this age",
+    "keep the task for this long once it is dead",
   ),
   keepDeadCount: keptCount.featureOption(
     "taskProfiles",

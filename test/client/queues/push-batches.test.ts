@@ -54,6 +54,17 @@ for (const way of ways)
       await checkMixedOutcomes(await here.queue(narrow));
     });
 
+    test("each push keeps its own group", async () => {
+      const jobs = await here.queue(queue("grouped"));
+      const groups = ["a", "é b", "a", "two\nlines", "c"];
+      await Promise.all(groups.map((group) => jobs.push(group, { group })));
+      const tasks = await jobs.peek();
+      assert.deepEqual(
+        tasks.map(({ group, value }) => [group, Buffer.from(value).toString()]),
+        groups.map((group) => [group, group]),
+      );
+    });
+
     test("each push gets an error of its own, with the stack of its caller", async () => {
       const jobs = here.db.queue("missing");
       const errors = await Promise.all([placeOrder(jobs), placeOrder(jobs)]);
@@ -139,6 +150,20 @@ test("only pushes with the same queue and options share a request, which precede
   push(9, { payload: Buffer.alloc(limits.pushBatchMaxBytes / 8) });
   void caller.close();
   assert.deepEqual(sent, [2, 3, 4, 8, 1, "close"]);
+});
+
+test("pushes of different groups share a request from feature level 5 on", () => {
+  const sizes = [4, 5].map((level) => {
+    const { caller, sent, push } = scriptedCaller(level);
+    for (const group of ["a", "b", "c", "two\nlines", "d", undefined])
+      push(2, group ? { group } : {});
+    void caller.close();
+    return sent.slice(0, -1);
+  });
+  assert.deepEqual(sizes, [
+    [2, 2, 2, 2, 2, 2],
+    [6, 2, 2, 2],
+  ]);
 });
 
 test("a push with a signal, an id, a trace or a large payload is sent alone and at once", () => {

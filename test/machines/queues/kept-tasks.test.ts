@@ -3,7 +3,9 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { withLimits } from "../../../simulator/cluster/small-limits.ts";
 import { must } from "../../../src/base/assert.ts";
+import { maxLevel } from "../../../src/base/feature-level.ts";
 import { limits } from "../../../src/base/limits.ts";
+import { levelOperation } from "../../../src/machines/members/level.ts";
 import { fullPressure, pressureFlags, pressureOperation } from "../../../src/machines/pressure.ts";
 import { purgeOperation } from "../../../src/machines/queues/queue-operation.ts";
 import type { PushFields } from "../../../src/protocol/push-rules.ts";
@@ -19,9 +21,10 @@ const result = Buffer.from("result");
 type End = "done" | "dead";
 
 class World extends QueueWorld {
-  constructor(policies: QueuePolicies = { keepMs, keepValues: true }) {
+  constructor(policies: QueuePolicies = { keepMs, keepValues: true }, level: number = maxLevel) {
     super();
-    this.step({ verb: "upgrade" });
+    write(this.replica.writer, levelOperation(level));
+    this.replica.commit(this.now);
     this.create({ queue, maxDeliveries: 1, ...policies });
   }
 
@@ -94,7 +97,7 @@ for (const [end, rule] of [
       }
     });
 
-    test("Q74: limits remove the tasks that ended first, whatever their own rule", () => {
+    test("Q74: at level 4, limits remove the tasks that ended first, whatever their own rule", () => {
       for (const [options, left] of [
         [{ [count]: 2 }, "ad"],
         [{ [count]: 0, [age]: 1 }, "abc"],
@@ -102,7 +105,7 @@ for (const [end, rule] of [
         [{ [age]: 3_000, [count]: 1 }, "d"],
         [{ [age]: 0, [count]: 2 }, ""],
       ] as const) {
-        const world = new World();
+        const world = new World(undefined, 4);
         world.push({ queue, payload: "a" });
         const slow = world.popOne(queue);
         world.run(end, "b", { [rule]: true });
@@ -113,6 +116,65 @@ for (const [end, rule] of [
         assert.equal(world.listed(end), left);
         assert.equal(world.status("b").state, end);
       }
+    });
+
+    test("Q74: a task goes when its own time has passed, and frees its key", () => {
+      const world = new World();
+      world.run(end, "a", { [age]: 30_000 });
+      world.run(end, "b", { [rule]: true });
+      world.run(end, "c", { [age]: 5_000, [count]: 9 });
+      world.restart();
+      world.advance(4_999);
+      assert.equal(world.listed(end), "abc");
+      world.advance(1);
+      assert.equal(world.listed(end), "ab");
+      assert.equal(world.status("c").state, end, "its event stays");
+      world.run(end, "d", { [age]: 1 });
+      world.advance(21_000);
+      assert.equal(world.listed(end), "ab");
+      world.advance(1_000);
+      assert.equal(world.listed(end), "b");
+    });
+
+    test("Q74: a key is free from the end of its time, even before the timer has run", () => {
+      const world = new World();
+      const task = world.run(end, "a", { [age]: 1_500 });
+      world.pass(1_499);
+      assert.equal(world.push({ queue, key: "a" }), task);
+      world.pass(1);
+      assert.notEqual(world.push({ queue, key: "a" }), task);
+      assert.equal(world.listed(end), "");
+    });
+
+    test("Q74: a count neither counts nor removes a task that has only a time", () => {
+      const world = new World();
+      world.run(end, "a", { [age]: keepMs });
+      world.run(end, "b", { [age]: keepMs, [count]: 9 });
+      world.run(end, "c", { [age]: keepMs });
+      world.run(end, "d", { [rule]: true });
+      world.run(end, "e", { [count]: 2 });
+      assert.equal(world.listed(end), "acde");
+      world.run(end, "f", { [count]: 1 });
+      assert.equal(world.listed(end), "acf");
+    });
+
+    test("Q74: a task that was kept at level 4 gets its own time with the upgrade", () => {
+      const world = new World(undefined, 4);
+      world.run(end, "a", { [age]: 1_000 });
+      world.advance(2_000);
+      assert.equal(world.listed(end), "a");
+      world.step({ verb: "upgrade" });
+      world.due();
+      assert.equal(world.listed(end), "");
+    });
+
+    test("Q74: a deleted queue loses its tasks also when their times have passed", () => {
+      const world = new World();
+      world.run(end, "a", { [rule]: true });
+      world.run(end, "b", { [age]: 1_000 });
+      world.do("queue.delete", { queue });
+      world.advance(2_000);
+      assert.equal(world.queues.nextDue(), Infinity);
     });
 
     test("Q74: one entry removes a bounded number, and the next ends go on", () => {
@@ -174,7 +236,7 @@ suite("kept tasks", () => {
     world.run("dead", "a");
     const leases = world.unreported;
     world.do("queue.report", { queue, step: "start", leases });
-    world.push({ queue, key: "b", metadata: "m", keepDeadForMs: 0 });
+    world.push({ queue, key: "b", metadata: "m", keepDeadForMs: 0, keepDeadCount: 1 });
     world.pop(queue, 1, undefined, 100);
     world.advance(100);
     world.restart();
@@ -195,31 +257,33 @@ suite("kept tasks", () => {
     assert.equal(world.stats("{jobs}.dead").done, undefined);
   });
 
-  test("Q78: on a full node, kept tasks hold back only the tasks that would add to them", () => {
-    const world = new World();
-    world.runMany("done", limits.keptEventsWhenFullCount, { keepDone: true });
-    world.advance(keepMs);
-    write(world.replica.writer, pressureOperation(fullPressure | pressureFlags.refusesResults));
-    world.replica.commit(world.now);
-    const { keeping, pinning } = world.queues.dashboard;
-    assert.deepEqual([keeping, pinning], [[], [queue]]);
-    const rules = [
-      {},
-      { keepDone: false },
-      { keepDoneCount: 256 },
-      { keepDone: true },
-      { keepDoneForMs: 2 * keepMs },
-    ];
-    const ready = rules.map((rule) => {
-      world.push({ queue, key: "a", ifExists: "replace", ...rule });
-      return world.queues.readyCount(queue);
+  for (const level of [4, maxLevel])
+    test(`Q78: on a full node at level ${level}, kept tasks hold back only the tasks that would add to them`, () => {
+      const world = new World(undefined, level);
+      world.runMany("done", limits.keptEventsWhenFullCount, { keepDone: true });
+      world.advance(keepMs);
+      write(world.replica.writer, pressureOperation(fullPressure | pressureFlags.refusesResults));
+      world.replica.commit(world.now);
+      const { keeping, pinning } = world.queues.dashboard;
+      assert.deepEqual([keeping, pinning], [[], [queue]]);
+      const rules = [
+        {},
+        { keepDone: false },
+        { keepDoneCount: 256 },
+        { keepDone: true },
+        { keepDoneForMs: 2 * keepMs },
+      ];
+      const ready = rules.map((rule) => {
+        world.push({ queue, key: "a", ifExists: "replace", ...rule });
+        return world.queues.readyCount(queue);
+      });
+      assert.deepEqual(ready, [1, 1, 1, 0, 0]);
+      if (level > 4) return;
+      assert.equal(world.queues.nextDue(), world.now + limits.keptRoomCheckMs);
+      world.advance(keepMs);
+      world.end("done");
+      assert.equal(world.stats(queue).done, 1);
     });
-    assert.deepEqual(ready, [1, 1, 1, 0, 0]);
-    assert.equal(world.queues.nextDue(), world.now + limits.keptRoomCheckMs);
-    world.advance(keepMs);
-    world.end("done");
-    assert.equal(world.stats(queue).done, 1);
-  });
 
   test("Q80: a key names its newest done task, also if another has ended since", () => {
     const world = new World();

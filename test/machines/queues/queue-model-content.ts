@@ -24,6 +24,8 @@ export interface ModelTask {
   expiresAtMs: number;
   readonly payload: string;
   readonly key: string | undefined;
+  /** Only in queues with `groupConcurrency`. */
+  readonly group: string | undefined;
   /** The leased task that this one replaces. */
   waitsFor?: number | undefined;
   state: TaskState;
@@ -86,6 +88,7 @@ export interface Content {
   done: (ModelTask & { readonly atMs: number })[];
   dedup: Dedup[];
   deaths: ModelDeath[];
+  turns: { readonly queue: number; readonly group: string | undefined; readonly turn: number }[];
   /** The notices of the current batch that ask for unstarted tasks. */
   recalls: { readonly owner: Owner; readonly notice: Notice }[];
   lastQueue: number;

@@ -34,15 +34,46 @@ export function applyRule(content: Content, task: ModelTask, nowMs: number): voi
   const rule = isDead ? task.keepDead : task.keepDone;
   if (rule === undefined || task.origin !== undefined) return;
   const { forMs = Infinity, count = Infinity } = rule || {};
-  const earlier = Math.min(forMs, count) === Infinity ? [] : endsBefore(content, task, nowMs);
-  for (const [index, { number, atMs }] of earlier.entries())
-    if (earlier.length - index >= count || nowMs - atMs >= forMs) removeKept(content, number);
+  const all = Math.min(forMs, count) === Infinity ? [] : endsBefore(content, task, nowMs);
+  const earlier = all.filter(({ number }) => !hasOnlyTime(content, number));
+  for (const [index, { number }] of earlier.entries())
+    if (earlier.length - index >= count) removeKept(content, number);
   if (!isDead) content.done.push({ ...task, atMs: nowMs });
   const isReplaced = content.tasks.some(
     ({ key, queue, state, origin }) =>
       key && key === task.key && queue === task.queue && state !== "dead" && !origin,
   );
   if (rule === false || forMs === 0 || isReplaced) removeKept(content, task.number);
+}
+
+/** The kept tasks that have a time of their own, with its end (Q74). */
+export function keepTimes({ done, deaths, tasks }: Content): { number: number; endMs: number }[] {
+  const dead = deaths.flatMap(({ task, isCopy, atMs = Infinity }) =>
+    tasks.flatMap((each) =>
+      !isCopy && each.number === task && !each.origin ? { ...each, atMs } : [],
+    ),
+  );
+  return [
+    ...dead.map(({ number, atMs, keepDead }) => ({ number, endMs: atMs + timeOf(keepDead) })),
+    ...done.map(({ number, atMs, keepDone }) => ({ number, endMs: atMs + timeOf(keepDone) })),
+  ].filter(({ endMs }) => endMs < Infinity);
+}
+
+/** Removes a kept task whose time has passed. Returns whether it has. */
+export function maybeExpire(content: Content, task: number, nowMs: number): boolean {
+  const isOver = keepTimes(content).some(({ number, endMs }) => number === task && endMs <= nowMs);
+  if (isOver) removeKept(content, task);
+  return isOver;
+}
+
+function timeOf(rule: ModelRule): number {
+  return (rule && rule.forMs) || Infinity;
+}
+
+function hasOnlyTime({ done, tasks }: Content, task: number): boolean {
+  const isIt = ({ number, origin }: ModelTask): boolean => number === task && !origin;
+  const rule = done.find(isIt)?.keepDone ?? tasks.find(isIt)?.keepDead;
+  return timeOf(rule) < Infinity && (rule || {}).count === undefined;
 }
 
 export function removeKept(content: Content, task: number): void {

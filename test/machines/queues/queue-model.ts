@@ -38,7 +38,20 @@ import {
   nextDeathDue,
 } from "./queue-model-deaths.ts";
 import { freeId, hasRule, recordId, takenId } from "./queue-model-dedup.ts";
-import { applyRule, keeperOf, removeKept, ruleOf } from "./queue-model-keeping.ts";
+import {
+  deliverable,
+  forgetFinishedGroups,
+  groupedIn,
+  maybePassTurn,
+} from "./queue-model-groups.ts";
+import {
+  applyRule,
+  keepTimes,
+  keeperOf,
+  maybeExpire,
+  removeKept,
+  ruleOf,
+} from "./queue-model-keeping.ts";
 import type { AnyQueueRequest, Step } from "./queue-world.ts";
 
 const sweepRows = 1_024;
@@ -53,6 +66,7 @@ export class QueueModel {
     done: [],
     dedup: [],
     deaths: [],
+    turns: [],
     recalls: [],
     lastQueue: 0,
   };
@@ -72,6 +86,10 @@ export class QueueModel {
     return tasks.sort((a, b) =>
       state === "waiting" ? this.#inOrder(queue, a, b) : a.number - b.number,
     );
+  }
+
+  nextOf(name: string): ModelTask | undefined {
+    return deliverable(this.content, must(this.#named(name)), this.tasksOf(name, "waiting"))[0];
   }
 
   doneOf(name: string): ModelTask[] {
@@ -118,6 +136,7 @@ export class QueueModel {
     return Math.min(
       nextDeathDue(this.content, this.timestamp),
       ...dues,
+      ...keepTimes(this.content).map(({ endMs }) => 1_000 * Math.ceil(endMs / 1_000)),
       ...dedup.map(({ end }) => end),
     );
   }
@@ -248,6 +267,8 @@ export class QueueModel {
     const settings = { ...(policies.implementation === undefined ? old : unbounded), ...policies };
     if (!widens(settings, old)) return error("BADPRIORITYRANGE");
     if (limitsDeadLetters(settings)) return error("BADVALUE");
+    const changesGroups = (settings.groupConcurrency === null) !== (old.groupConcurrency === null);
+    if (changesGroups && groupedIn(this.content, queue.number).length > 0) return error("BADVALUE");
     queue.settings = settings;
     return changed(!this.isUpgraded || !isDeepStrictEqual(settings, old));
   }
@@ -283,7 +304,7 @@ export class QueueModel {
     if (known !== undefined && !hasRule(push))
       return { kind: "pushed", task: known.task, duplicate: true };
     const { queued, running } = this.#holders(queue.number, request.key);
-    const keeper = keeperOf(this.content, queue.number, request.key);
+    const keeper = this.#keeper(queue.number, request.key);
     const holder = queued ?? running ?? keeper;
     if (holder !== undefined && request.ifExists !== "replace")
       return { kind: "pushed", task: holder.number, duplicate: true };
@@ -299,6 +320,7 @@ export class QueueModel {
       return error("PAYLOADTOOLARGE");
     const priority = BigInt(request.priority ?? 0);
     if (!takes(settings, priority)) return error("PRIORITYOUTOFRANGE");
+    const { turns } = this.content;
     if (queued !== undefined) this.#drop(queued);
     else if (replaced === undefined && this.#isFull(queue)) return error("QUEUEFULL");
     if (replaced !== undefined) this.#drop(replaced);
@@ -314,6 +336,7 @@ export class QueueModel {
       expiresAtMs: request.expiryMs === undefined ? 0 : this.timestamp + request.expiryMs,
       payload: Buffer.from(request.payload).toString("latin1"),
       key: request.key,
+      group: request.group,
       waitsFor: running?.number,
       state: delayMs > 0 || running !== undefined ? "delayed" : "waiting",
       name: request.name,
@@ -326,6 +349,9 @@ export class QueueModel {
       lease: 0,
       owner: undefined,
     });
+    // A replacement keeps its group's turn.
+    this.content.turns = turns;
+    forgetFinishedGroups(this.content);
     return { kind: "pushed", task: this.number, duplicate: false };
   }
 
@@ -337,20 +363,25 @@ export class QueueModel {
     const due = this.timestamp + leaseMs;
     const { startable = Infinity, cautiousBytes, isolates = false } = worker ?? {};
     const taken: ModelTask[] = [];
-    for (const task of this.tasksOf(request.queue, "waiting")) {
-      if (taken.length === (request.count ?? 1)) break;
+    const lease = this.number;
+    while (taken.length < (request.count ?? 1)) {
+      const task = this.nextOf(request.queue);
+      if (task === undefined) break;
       const bytes = [...taken, task].reduce((sum, { payload }) => sum + payload.length, 0);
       const mayWait =
         bytes <= (cautiousBytes ?? Infinity) &&
         mayPrefetch(task, queue.settings, cautiousBytes !== undefined);
       if (task.expiresAtMs > 0 && task.expiresAtMs <= this.timestamp) this.#drop(task);
-      else if (taken.length < startable || mayWait) taken.push(task);
-      else break;
+      else if (taken.length < startable || mayWait) {
+        taken.push(task);
+        task.state = "leased";
+        if (maybePassTurn(this.content, task, this.number + 1)) this.number++;
+      } else break;
     }
     const held = owner !== undefined && owner.connection !== 0;
     const tasks = taken.map((task) => {
       const warnings = warningsOf(task, queue.settings);
-      Object.assign(task, { state: "leased", due, lease: this.number, wasPurged: false });
+      Object.assign(task, { due, lease, wasPurged: false });
       task.isProvisional = isolates && warnings.alone === true;
       if (task.isProvisional && task.losses === 1) delete warnings.alone;
       task.outlastsOwner = worker?.outlastsOwner === true;
@@ -365,7 +396,12 @@ export class QueueModel {
         leaseEndsAtMs: due,
         payload: Buffer.from(task.payload, "latin1"),
         leaseMs,
-        ...present({ key: task.key, name: task.name, maxDeliveries: ownLimitOf(task) }),
+        ...present({
+          group: task.group,
+          key: task.key,
+          name: task.name,
+          maxDeliveries: ownLimitOf(task),
+        }),
         ...(this.isUpgraded && task.expiresAtMs > 0 && { expiresAtMs: task.expiresAtMs }),
         ...(this.isUpgraded && warnings),
         ...(task.isProvisional && { provisional: true }),
@@ -456,6 +492,7 @@ export class QueueModel {
     const { queue, number, payload, deliveries } = task;
     const isCopy = typeof deadLetter === "string";
     if (isCopy) this.#bury(task, deadLetter);
+    forgetFinishedGroups(this.content);
     if (isCopy && onDead !== true) return;
     // A copy uses up an operation number.
     if (isCopy) this.number++;
@@ -586,6 +623,7 @@ export class QueueModel {
     if (!stays || task.state === "dead") task.deliveries = 0;
     if (!stays)
       Object.assign(task, { queue: to.number, origin: undefined, waitsFor: undefined }, noLosses);
+    forgetFinishedGroups(this.content);
     task.priority = priority;
     task.due = due;
     task.state = task.due > 0 || task.waitsFor !== undefined ? "delayed" : "waiting";
@@ -616,10 +654,11 @@ export class QueueModel {
     ))
       this.#drop(task);
     this.content.done = this.content.done.filter((task) => !this.#isGone(task));
+    for (const task of this.content.tasks.filter((each) => this.#isGone(each))) this.#drop(task);
+    for (const { number } of keepTimes(this.content)) maybeExpire(this.content, number, now);
     this.content.dedup = this.content.dedup.filter(
       (id) => id.end > now && !(this.isUpgraded && this.#isGone(id)),
     );
-    for (const task of this.content.tasks.filter((each) => this.#isGone(each))) this.#drop(task);
   }
 
   #isGone({ queue }: { readonly queue: number }): boolean {
@@ -631,6 +670,12 @@ export class QueueModel {
       (task) => task.queue === number && task.state !== "dead",
     );
     return length >= (settings.maxSize ?? Infinity);
+  }
+
+  /** The task that keeps a key, after removing one whose time has passed. */
+  #keeper(queue: number, key: string | undefined): ModelTask | undefined {
+    const keeper = keeperOf(this.content, queue, key);
+    return keeper && maybeExpire(this.content, keeper.number, this.timestamp) ? undefined : keeper;
   }
 
   /** The pending tasks of a key, after dropping an expired one. */
@@ -650,7 +695,8 @@ export class QueueModel {
   }
 
   #isTaken(queue: number, { key, number }: ModelTask): boolean {
-    if ((keeperOf(this.content, queue, key)?.number ?? number) !== number) return true;
+    const isOwn = keeperOf(this.content, queue, key)?.number === number;
+    if (!isOwn && this.#keeper(queue, key) !== undefined) return true;
     const { queued, running } = this.#holders(queue, key);
     return (queued ?? running) !== undefined;
   }
@@ -682,6 +728,7 @@ export class QueueModel {
     this.#unblock(task);
     this.#withdrawHooks(task);
     this.content.tasks = this.content.tasks.filter((each) => each !== task);
+    forgetFinishedGroups(this.content);
   }
 
   #dropDone(tasks: readonly ModelTask[]): number {

@@ -54,8 +54,11 @@ function compareReads(replica: QueueReplica, model: QueueModel): void {
         ...expected,
         ...letters.map(({ origin, losses }) => ({ ...must(origin), losses })),
       ];
-      if (state === "dead") shown.sort((a, b) => a.number - b.number);
-      const { tasks } = queues.read("queue.peek", { queue, state, count: 1_000 });
+      // The order in which groups will take turns is not listed.
+      const isByNumber = state === "dead" || stats.groupConcurrency !== undefined;
+      if (isByNumber) shown.sort((a, b) => a.number - b.number);
+      const tasks = [...queues.read("queue.peek", { queue, state, count: 1_000 }).tasks];
+      if (stats.groupConcurrency !== undefined) tasks.sort((a, b) => a.task - b.task);
       assert.equal(
         // The model has no reasons of failures.
         textOf(tasks.map((task) => without(task, "failures"))),
@@ -69,6 +72,7 @@ function compareReads(replica: QueueReplica, model: QueueModel): void {
             dueAtMs: task.due,
             expiresAtMs: task.expiresAtMs,
             payload: Buffer.from(task.payload, "latin1"),
+            group: task.group,
             key: task.key,
             name: task.name,
             maxDeliveries: ownLimitOf(task),
@@ -94,8 +98,10 @@ function compareReads(replica: QueueReplica, model: QueueModel): void {
       pluck(model.doneOf(queue), "number").sort((a, b) => a - b),
     );
     assert.equal(stats.payloadBytes, bytes, `bytes in ${queue}`);
-    assert.equal(stats.nextPushedAtMs, model.tasksOf(queue, "waiting")[0]?.pushedAtMs ?? 0);
-    assert.equal(queues.readyCount(queue), stats.paused ? 0 : stats.waiting);
+    assert.equal(stats.nextPushedAtMs, model.nextOf(queue)?.pushedAtMs ?? 0);
+    const ready = queues.readyCount(queue);
+    if (stats.groups === undefined) assert.equal(ready, stats.paused ? 0 : stats.waiting);
+    else assert.equal(ready > 0, model.nextOf(queue) !== undefined, "a group can deliver");
   }
   assert.deepEqual(queues.totals, totals);
 }
@@ -168,7 +174,7 @@ function checkKeys({ queues }: QueueReplica, model: QueueModel): void {
 /** `upgradeAfter` is a number of batches. */
 async function checkRandomHistory(
   draws: Draws,
-  { usesKeys = false, upgradeAfter = Infinity, roundsCount = 120 } = {},
+  { usesKeys = false, isFair = false, upgradeAfter = Infinity, roundsCount = 120 } = {},
 ): Promise<void> {
   const callers = new Callers(draws, usesKeys);
   const steady = new QueueReplica(draws.seed);
@@ -193,7 +199,7 @@ async function checkRandomHistory(
     if (steady.moment.position === 0) return first;
     if (steady.moment.position !== upgradeAfter)
       return Array.from({ length: 1 + draws.below(4) }, () => (workers ?? callers).next());
-    workers = new WorkerCallers(callers, model);
+    workers = new WorkerCallers(callers, model, isFair);
     return [{ verb: "upgrade" }, ...workers.settings()];
   };
   const step = (): void => {
@@ -265,6 +271,12 @@ suite("random queue operations (P3, P4, P5)", () => {
         upgradeAfter: draws.pick([1, 1, 100]),
         roundsCount: 300,
       }),
+    );
+  });
+
+  test("Q99 to Q101: they agree on the turns and the limits of groups with groupConcurrency", async () => {
+    await forSeedsAsync(1, byRound({ short: 4, long: 200 }), (draws) =>
+      checkRandomHistory(draws, { isFair: true, upgradeAfter: 1, roundsCount: 300 }),
     );
   });
 });

@@ -12,6 +12,7 @@ import { type AnyQueueRequest, type Step, ask } from "./queue-world.ts";
 type HookStep = (typeof reportSteps)[number];
 
 const deadLetter = "{jobs}.dead";
+const fair = "tenants";
 const owner = { node: 1, incarnation: 1, connection: 1 };
 
 export class WorkerCallers {
@@ -24,9 +25,12 @@ export class WorkerCallers {
   readonly #selects: boolean;
   /** Whether its tasks have keep rules. */
   readonly #keeps: boolean;
+  /** Whether it has a queue with `groupConcurrency`. */
+  readonly #isFair: boolean;
   #pushed = 0;
 
-  constructor(others: Callers, model: QueueModel) {
+  constructor(others: Callers, model: QueueModel, isFair: boolean) {
+    this.#isFair = isFair;
     this.#others = others;
     this.#model = model;
     this.#draws = others.draws;
@@ -54,6 +58,7 @@ export class WorkerCallers {
         ...letters,
       }),
       ...Array.from({ length: 6 }, () => this.#alter(queue)),
+      ...(this.#isFair ? [this.#createFair()] : []),
     ];
   }
 
@@ -70,6 +75,7 @@ export class WorkerCallers {
 
   #request(): AnyQueueRequest {
     const draws = this.#draws;
+    if (this.#isFair && !draws.oneIn(5)) return this.#fairRequest();
     const queue = draws.oneIn(5) ? draws.pick([deadLetter, "mail"]) : "jobs";
     if (draws.oneIn(20)) return this.#alter(queue);
     if (draws.oneIn(12)) return this.#admin(queue);
@@ -79,6 +85,57 @@ export class WorkerCallers {
     const aimed = draws.oneIn(2) ? this.#settle(queue) : this.#report(queue);
     if (aimed !== undefined && !draws.oneIn(3)) return aimed;
     return draws.oneIn(2) ? this.#pop(queue) : this.#push(queue);
+  }
+
+  #createFair(): AnyQueueRequest {
+    const draws = this.#draws;
+    return ask("queue.create", {
+      queue: fair,
+      implementation: draws.pick(["fifo", "priority", "priority"] as const),
+      groupConcurrency: 1 + draws.below(3),
+      maxDeliveries: 3,
+      deadLetter: draws.oneIn(3) ? `{${fair}}.dead` : null,
+    });
+  }
+
+  /** The model has no serial groups, so the option is never removed. */
+  #fairRequest(): AnyQueueRequest {
+    const draws = this.#draws;
+    const queue = fair;
+    const own = (["waiting", "delayed", "leased", "dead"] as const).flatMap((state) =>
+      this.#model.tasksOf(queue, state),
+    );
+    const task = own.length === 0 ? 1 : draws.pick(own).number;
+    const priority = draws.oneIn(3) ? draws.below(3) - 1 : 0;
+    if (draws.oneIn(200)) return ask("queue.delete", { queue });
+    if (!this.#model.content.queues.some(({ name }) => name === queue)) return this.#createFair();
+    if (draws.oneIn(8))
+      return draws.pick([
+        ask("queue.alter", { queue, groupConcurrency: 1 + draws.below(3) }),
+        ask("queue.alter", { queue, implementation: "priority", order: "highest" }),
+        ask("queue.cancel", { queue, task }),
+        ask("queue.move", { queue, task, priority, delayMs: draws.pick([0, 500]) }),
+        ask(draws.oneIn(4) ? "queue.purge" : "queue.revive", { queue }),
+        ask("queue.retry", { queue }),
+      ]);
+    const leased = this.#model.tasksOf(queue, "leased");
+    if (leased.length > 0 && draws.oneIn(3)) {
+      const { number, lease } = draws.pick(leased);
+      const request = { queue, leases: [{ task: number, lease }] };
+      const delayMs = draws.pick([0, 500]);
+      return draws.oneIn(2)
+        ? ask("queue.ack", request)
+        : ask("queue.nack", { ...request, delayMs });
+    }
+    if (draws.oneIn(2)) return this.#pop(queue);
+    return ask("queue.push", {
+      queue,
+      payload: Buffer.from(`w${++this.#pushed}`),
+      priority,
+      ...(!draws.oneIn(8) && { group: draws.pick(["a", "a", "b", "é", `g${this.#pushed}`]) }),
+      ...draws.pick([{}, {}, {}, {}, { delayMs: 500 }, { expiryMs: 30_000 }]),
+      ...(draws.oneIn(6) && { key: draws.pick(keys), ifExists: "replace" }),
+    });
   }
 
   #push(queue: string): AnyQueueRequest {

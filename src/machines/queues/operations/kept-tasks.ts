@@ -50,7 +50,7 @@ function maybeTrimDone(
   queue: QueueState,
   rule: KeepLimits,
 ): boolean {
-  const number = tables.done.firstBeyond(queue.number, rule, moment.timestamp);
+  const number = tables.firstDoneBeyond(queue.number, rule);
   if (number !== 0) removeKeptTask(tables, moment, queue, number);
   return number !== 0;
 }
@@ -63,8 +63,15 @@ function maybeTrimDead(
 ): boolean {
   if (queue.count(dead) === 0) return false;
   const { diedAtMs, number } = tables.deaths.oldest(queue.number);
-  if (diedAtMs === 0) dateDeath(tables, number, timestamp);
-  else if (queue.count(dead) < rule.count && diedAtMs + rule.forMs > timestamp) return false;
-  else removeDeadTask(tables, queue, number);
-  return true;
+  if (diedAtMs === 0) {
+    dateDeath(tables, number, timestamp);
+    return true;
+  }
+  const isBeyond = queue.count(dead) >= rule.count || diedAtMs + rule.forMs <= timestamp;
+  const atLevel4 = isBeyond ? number : 0;
+  const surplus = tables.hasOwnKeepTimes
+    ? tables.deaths.firstBeyondCount(queue.number, rule.count)
+    : atLevel4;
+  if (surplus !== 0) removeDeadTask(tables, queue, surplus);
+  return surplus !== 0;
 }

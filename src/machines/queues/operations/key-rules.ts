@@ -5,6 +5,7 @@ import type { Moment } from "../../machine.ts";
 import type { ErrorOutcome } from "../../outcome.ts";
 import type { QueueTables } from "../queue-tables.ts";
 import type { QueueState } from "../queue.ts";
+import { maybeExpireKept } from "./kept-expiry.ts";
 import { endTask, expired } from "./task-end.ts";
 
 /**
@@ -24,9 +25,18 @@ export function queuedTask(
   return 0;
 }
 
-/** Returns the done or dead task that keeps the key, or 0. */
-export function keptTask({ keys, done }: QueueTables, { number }: QueueState, key: Buffer): number {
-  return done.keys.find(number, key) || keys.keptDead.find(number, key);
+/**
+ * Returns the done or dead task that keeps the key, or 0. One whose time has passed is removed
+ * first, because a push may come before the timer, as after a restart.
+ */
+export function keptTask(
+  tables: QueueTables,
+  moment: Moment,
+  queue: QueueState,
+  key: Buffer,
+): number {
+  const number = keeperOf(tables, queue, key);
+  return number !== 0 && maybeExpireKept(tables, moment, queue, number) ? 0 : number;
 }
 
 /** Returns EXISTS if its key prevents the task from being revived in the queue, or moved into it. */
@@ -37,8 +47,8 @@ export function takenKeyError(
   { number, key }: { readonly number: number; readonly key: Buffer | undefined },
 ): ErrorOutcome | undefined {
   if (key === undefined) return undefined;
-  const kept = keptTask(tables, queue, key);
-  if (kept !== 0 && kept !== number) {
+  const kept = keeperOf(tables, queue, key);
+  if (kept !== 0 && kept !== number && !maybeExpireKept(tables, moment, queue, kept)) {
     const state = tables.done.has(queue.number, kept) ? "done" : "dead";
     return storedRefusal("keyKept", queue.name, keyInRefusal(key), kept, state);
   }
@@ -53,7 +63,7 @@ export function taskOfKey(tables: QueueTables, queue: QueueState, key: Buffer): 
   return (
     keys.queued(number, key) ||
     keys.leased(number, key) ||
-    keptTask(tables, queue, key) ||
+    keeperOf(tables, queue, key) ||
     Math.max(keys.dead(number, key), events.lastEndedWith(number, key))
   );
 }
@@ -65,4 +75,8 @@ export function keyInRefusal(key: Buffer): string {
   const ends = `${key.toString("utf8", 0, half)}…${key.toString("utf8", key.length - half)}`;
   // The cut may have split a character.
   return ends.replaceAll("\ufffd", "");
+}
+
+function keeperOf({ keys, done }: QueueTables, { number }: QueueState, key: Buffer): number {
+  return done.keys.find(number, key) || keys.keptDead.find(number, key);
 }

@@ -98,7 +98,7 @@ export function pushTask(
   if (earlier !== undefined) return { kind: "pushed", task: earlier.task, duplicate: true };
   const queued = key === undefined ? 0 : queuedTask(tables, moment, queue, key);
   const running = key === undefined ? 0 : tables.keys.leased(queue.number, key);
-  const kept = key === undefined ? 0 : keptTask(tables, queue, key);
+  const kept = key === undefined ? 0 : keptTask(tables, moment, queue, key);
   if (!replaces && (queued || running || kept) !== 0)
     return { kind: "pushed", task: queued || running || kept, duplicate: true };
   const holder = id?.rule && holderOf(tables, moment, queue, id);

@@ -28,7 +28,7 @@ const limitBytes = 3;
 const numberBytes = 5;
 const noLimit = 2 ** 40 - 1;
 
-/** Which of the queue's done or dead tasks remain when a task ends. Infinity = no limit. */
+/** How long a task is kept, and how many of the queue's done or dead tasks. Infinity = no limit. */
 export interface KeepLimits {
   readonly forMs: number;
   readonly count: number;
@@ -125,6 +125,17 @@ export function keepRuleIn(
   const length = textEnd(profile, at) - start;
   if (length <= 1) return length === 1;
   return { forMs: limitAt(profile, start), count: limitAt(profile, start + numberBytes) };
+}
+
+/** How long after its end the rule removes a task that it keeps, or Infinity. */
+export function keepTimeOf(rule: KeepLimits | boolean | undefined): number {
+  // A task whose time is 0 is kept only by something else than its rule.
+  return (typeof rule === "object" && rule.forMs) || Infinity;
+}
+
+/** Whether a task counts towards the `count` of other tasks' rules. With only a time it does not. */
+export function isCounted(rule: KeepLimits | boolean | undefined): boolean {
+  return typeof rule !== "object" || rule.count < Infinity || keepTimeOf(rule) === Infinity;
 }
 
 /** Returns the name without a copy. */
