@@ -57,6 +57,31 @@ export const knownDifferences: Readonly<Record<string, Difference>> = {
     bullmq: "waiting",
     truba: "prioritized",
   },
+  "a job's age frees its id even if no other job ends": {
+    async play(s) {
+      const queue = s.queue();
+      await queue.add("first", 1, { jobId: "a", removeOnComplete: { age: 1 } });
+      await s.work(1);
+      await clockPasses(Date.now() + 1_020);
+      await queue.add("second", 1, { jobId: "a" });
+      return (await queue.getJob("a"))?.name;
+    },
+    bullmq: "first",
+    truba: "second",
+  },
+  "another job's limits spare a job that has only an age": {
+    async play(s) {
+      const queue = s.queue();
+      await queue.add("long", 1, { jobId: "a", removeOnComplete: { age: 3_600 } });
+      await s.work(1);
+      await clockPasses(Date.now() + 2);
+      await queue.add("short", 1, { removeOnComplete: 1 });
+      await s.work(2);
+      return (await queue.getJob("a"))?.name;
+    },
+    bullmq: undefined,
+    truba: "long",
+  },
   "obliterate also frees the deduplication id of a job that is gone": {
     async play(s) {
       const queue = await withIdOfRemovedJob(s);

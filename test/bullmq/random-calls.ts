@@ -93,7 +93,7 @@ class RandomCaller {
 
   #newJob(): { name: string; data: number; opts: JobsOptions } {
     const data = ++this.#named;
-    const retention = [true, false, 1, 3, { age: 3_600 }, { age: 3_600, count: 2 }];
+    const retention = [true, false, 1, 3, ...[2, 99].map((count) => ({ age: 3_600, count }))];
     const modes = [
       {},
       { ttl: hourMs },

@@ -62,17 +62,15 @@ export const removing: Scenarios = {
   "retention by count keeps the newest jobs": (s) =>
     retain(s, [2, 2, 2, { count: 2 }, { age: 3_600, count: 1 }]),
   "a job's count also removes jobs with other options": (s) =>
-    retain(s, [false, undefined, { age: 3_600 }, 5, 2, false, false]),
+    retain(s, [false, undefined, { age: 3_600, count: 9 }, 5, 2, false, false]),
 
-  async "retention by age removes old jobs when another one ends"(s) {
+  async "retention by age removes old jobs"(s) {
     const queue = s.queue({
       defaultJobOptions: { removeOnComplete: { age: 1 }, removeOnFail: { age: 1 } },
     });
     const old = [await queue.add("good", 1, { jobId: "a" }), await queue.add("bad", 1)];
     await s.work(2);
-    await clockPasses(Date.now() + 1_020);
-    await queue.add("duplicate", 1, { jobId: "a" });
-    await s.seeQueue("until then", queue);
+    await clockPasses(Date.now() + 2_020);
     for (const name of ["good", "bad"]) await queue.add(name, 2);
     await s.work(4);
     for (const job of old) await s.seeJob("old", queue, job);
