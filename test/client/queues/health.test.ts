@@ -53,7 +53,44 @@ async function openWorld(settings = {}) {
   };
 }
 
+suite("the health of groups with groupConcurrency", () => {
+  test("Q97: a group is hung only if the handlers in all its slots are", async () => {
+    await using world = await openWorld({ groupConcurrency: 2 });
+    const { queue } = world;
+    await queue.pushMany(["hangs", ...items(15), "hangs", ...items(5)], { group: "a" });
+    queue.work({ ...quiet, concurrency: 3 }, (task) =>
+      world.sleep(task.text() === "hangs" ? 100 * minute : 10_000),
+    );
+    const other = () => queue.push("quick", { group: "b" });
+    assert.deepEqual(await world.causesOver(3 * minute, other), []);
+    assert.deepEqual(await world.causesOver(3 * minute, other), ["hung"]);
+    assert.equal(
+      (await world.health()).blockedBy,
+      (await queue.peek({ state: "leased" }))[1]?.task,
+    );
+  });
+
+  test("Q97: a backlog that grows at the limit of its group is not blamed on the workers", async () => {
+    await using world = await openWorld({ groupConcurrency: 1 });
+    world.queue.work({ ...quiet, concurrency: 50 }, () => world.sleep(7_000));
+    const flood = () => world.queue.pushMany(items(10), { group: "a" });
+    assert.deepEqual(await world.causesOver(5 * minute, flood), ["limit"]);
+  });
+});
+
 suite("the wait of a queue", () => {
+  test("Q96: a task that one atomic group returns and moves waits from then on", async () => {
+    await using world = await openWorld({ lease: "1h" });
+    const { task } = await world.queue.push("a");
+    const held = must(await world.queue.pop());
+    await world.clock.advance("10m");
+    await world.db.atomic((group) => {
+      group.nack(held);
+      group.queue("jobs").move(task, { delay: 0 });
+    });
+    assert.equal((await world.health()).oldestWaitMs, 0);
+  });
+
   test("Q96: the wait counts from the due time, not from the push", async () => {
     await using world = await openWorld();
     const { queue, clock } = world;

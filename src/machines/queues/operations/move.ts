@@ -103,12 +103,12 @@ export function moveTask(
   const byWall = deliveries.isWallClockDelay(delivery);
   const isBlocked = deliveries.isBlocked(delivery);
   const payload = ownedValue(tasks.payload(task));
-  const keepsWaiting = stays && state === waiting;
-  const readyAtMs = keepsWaiting ? tables.meter.readyAtMs(to, number, row.pushedAtMs) : undefined;
+  const from = tables.queueOf(task);
   if (!stays) announceEnd(tables, moment, number, task, { type: "moved", detail: to.nameBytes });
   dropCopy(tables, to, number);
   if (!stays) tables.notes.setLosses(number, noLosses);
-  tables.removeTask(number, task);
+  tasks.removeAt(task);
+  deliveries.remove(number);
   if ((flags & pushAt) !== 0) deliveries.putUntil(number, count, timeMs);
   else if (timeMs > 0) deliveries.putDelayed(number, count, moment.timestamp + timeMs);
   else if ((flags & pushDelay) !== 0 || state !== delayed || dueAtMs === 0)
@@ -117,8 +117,12 @@ export function moveTask(
   else deliveries.putDelayed(number, count, dueAtMs);
   if (stays && isBlocked) deliveries.block(number);
   tasks.put({ ...row, queue: to.number, priority, origin }, payload);
-  if (deliveries.stateAt(deliveries.find(number)) === waiting)
-    tables.meter.ready(to, number, readyAtMs);
+  const isWaiting = deliveries.stateAt(deliveries.find(number)) === waiting;
+  // A task that goes on waiting in its queue keeps the time at which it became ready.
+  if (!(stays && state === waiting && isWaiting)) {
+    tables.meter.forget(from, number);
+    if (isWaiting) tables.meter.ready(to, number);
+  }
   return { kind: "queue", changed: true };
 }
 
