@@ -82,6 +82,12 @@ export const limits = {
   pushMaxCount: 5_000,
   /** Maximum total payload size of one bulk push. */
   pushMaxBytes: 4_194_304,
+  /** Default number of tasks in one call of `workBatches`. */
+  taskBatchDefaultCount: 100,
+  /** Default time for which such a call waits to become full. */
+  taskBatchWaitDefaultMs: 100,
+  /** How many queues a client may remember beyond twice those that it has in use. */
+  unusedQueuesKeptCount: 64,
   /** Maximum single pushes that the library sends as one request. */
   pushBatchMaxCount: 256,
   /** Maximum total payload size of such a request. Larger ones span several reads of the node. */
@@ -98,6 +104,8 @@ export const limits = {
   taskGroupMaxBytes: 128,
   /** Maximum non-empty task groups per queue. Beyond it, a push with a group gets QUEUEFULL. */
   taskGroupsMaxCount: 2_000_000,
+  /** How many of its largest groups the console lists for a queue. */
+  listedGroupsMaxCount: 20,
   /** Maximum size of a task's progress value. */
   progressMaxBytes: 1_024,
   /** Number of most recent failures that are kept with a task. */
@@ -118,7 +126,7 @@ export const limits = {
   failureDelayMaxMs: 300_000,
   /** Number of kept events from which a queue waits for their expiry while results are refused. */
   keptEventsWhenFullCount: 256,
-  /** How often such a queue checks whether the `keepDone` of its next task would make room. */
+  /** At feature level 4, how often such a queue checks whether the `keepDone` of its next task would make room. */
   keptRoomCheckMs: 10_000,
   /** Highest rate limit that can be set on a queue, in deliveries per period. */
   rateMaxCount: 1_000_000,

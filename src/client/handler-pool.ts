@@ -148,7 +148,8 @@ export abstract class HandlerPool<Subject> implements AsyncDisposable, Running {
    */
   setConcurrency(concurrency: number): void {
     const before = this.#concurrency;
-    this.#concurrency = atLeastOne(concurrency, "concurrency");
+    this.checkConcurrency(atLeastOne(concurrency, "concurrency"));
+    this.#concurrency = concurrency;
     if (concurrency < before) this.stopDeliveries();
     if (this.mayStart) this.takeWork();
   }
@@ -181,6 +182,9 @@ export abstract class HandlerPool<Subject> implements AsyncDisposable, Running {
   /** Resolves when the work that was prefetched, or on its way, is back at the node. */
   protected abstract givenBack(): Promise<void>;
 
+  /** Throws TrubaError BADVALUE if the subclass has a lower limit. */
+  protected checkConcurrency(_concurrency: number): void {}
+
   protected get isTaking(): boolean {
     return this.#isTaking;
   }
@@ -200,6 +204,11 @@ export abstract class HandlerPool<Subject> implements AsyncDisposable, Running {
 
   protected get isClosed(): boolean {
     return this.#closed.signal.aborted;
+  }
+
+  /** The reason of the `close`, or of the stop that has timed out. */
+  protected get closedBy(): unknown {
+    return this.#closed.signal.reason;
   }
 
   /** Called by the subclass once it is constructed. */
@@ -234,6 +243,11 @@ export abstract class HandlerPool<Subject> implements AsyncDisposable, Running {
   /** Starts an attempt that aborts when any of `holders` aborts or the worker is closed. */
   protected attempt(holders: readonly Abortable[], timeoutMs = this.#timeoutMs): Attempt {
     return new Attempt(this.#caller.clock, timeoutMs, [...holders, this.#closed], this.#watch);
+  }
+
+  /** Like {@link attempt}, for work that waits for another attempt, which has the timeout. */
+  protected waitingAttempt(holder: Abortable): Attempt {
+    return new Attempt(this.#caller.clock, undefined, [holder, this.#closed]);
   }
 
   protected report(error: unknown, subject: Subject | undefined, facts: object): void {

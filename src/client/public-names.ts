@@ -89,6 +89,8 @@ export type { AckOptions, NackOptions, ResultHandler, Task } from "./queues/task
 export type { ScheduleOptions, Schedules, SeenSchedule } from "./schedules.ts";
 export { Truba, type TrubaOptions } from "./truba.ts";
 export type { ReadableValue, ValueCodec } from "./values.ts";
+export type { BatchOptions } from "./queues/batch-options.ts";
+export type { BatchContext, BatchHandler } from "./queues/task-batches.ts";
 export type { TaskHandler, Worker, WorkOptions } from "./queues/worker.ts";
 export type {
   AnswerFunction,

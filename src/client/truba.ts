@@ -46,7 +46,7 @@ import { type Duration, durationMs } from "./duration.ts";
 import type { Running } from "./feed-reader.ts";
 import { Group, type Synchronous } from "./group.ts";
 import { SessionKeeper } from "./sessions/session-keeper.ts";
-import { LeaseKeeper } from "./queues/lease-keeper.ts";
+import { LeaseKeepers } from "./queues/lease-keepers.ts";
 import { nameGiven, type NamesOf, optionsOf } from "./options.ts";
 import { Queue } from "./queues/queue.ts";
 import { Records } from "./records.ts";
@@ -90,7 +90,7 @@ export class Truba implements AsyncDisposable {
 
   readonly #caller: Caller;
   readonly #sessionKeeper: SessionKeeper;
-  readonly #leaseKeepers = new Map<string, LeaseKeeper>();
+  readonly #leaseKeepers: LeaseKeepers;
   readonly #running: Set<Running>;
   readonly #mountConsole: ClientWorld["mountConsole"];
   readonly #unwatch: (() => void) | undefined;
@@ -121,6 +121,7 @@ export class Truba implements AsyncDisposable {
       opentelemetry === undefined ? new Caller(parts) : new TracedCaller(parts, opentelemetry);
     this.#running = new HeldSet(world.hold);
     this.#sessionKeeper = new SessionKeeper(this.#caller);
+    this.#leaseKeepers = new LeaseKeepers(this.#caller);
     this.#unwatch = world.clock.watch?.({
       handlersCount: () =>
         [...this.#running].reduce((sum, one) => sum + (one.handlersCount ?? 0), 0),
@@ -131,7 +132,7 @@ export class Truba implements AsyncDisposable {
       if (loss.failure !== undefined) this.#caller.retryNow();
     });
     channel.onNotice?.((notice) => {
-      if ("queue" in notice) this.#leaseKeepers.get(notice.queue)?.noticed(notice);
+      if ("queue" in notice) this.#leaseKeepers.find(notice.queue)?.noticed(notice);
       else this.#sessionKeeper.noticed(notice);
     });
   }
@@ -151,8 +152,8 @@ export class Truba implements AsyncDisposable {
   queue(name: string): Queue<RawIn, Uint8Array, Uint8Array>;
   queue<In, Out>(...given: unknown[]): Queue<In, Out> {
     const defined = queueOf(given) as QueueDefinition<In, Out>;
-    const keeper = this.#leaseKeeper(defined.name);
-    return new Queue(defined, { caller: this.#caller, keeper, running: this.#running });
+    const keepers = this.#leaseKeepers;
+    return new Queue(defined, { caller: this.#caller, keepers, running: this.#running });
   }
 
   /**
@@ -354,13 +355,13 @@ export class Truba implements AsyncDisposable {
     for (const one of this.#running) one.close();
     // Give handlers a turn to react to their abort signals.
     await nextTurn(this.#caller.clock);
-    for (const keeper of this.#leaseKeepers.values()) keeper.beforeClose();
+    for (const keeper of this.#leaseKeepers.all) keeper.beforeClose();
     if (!(await this.#caller.stopWait.until(this.#settled()))) this.#caller.channel.giveUp?.();
     await this.#caller.close().finally(async () => {
       // Workers report their unconfirmed results now, because the program may exit next.
       await nextTurn(this.#caller.clock);
       const error = new TrubaError("CLOSED", "the database was closed");
-      for (const keeper of this.#leaseKeepers.values()) keeper.loseAll(error);
+      for (const keeper of this.#leaseKeepers.all) keeper.loseAll(error);
       this.#sessionKeeper.loseAll(error);
     });
   }
@@ -370,15 +371,6 @@ export class Truba implements AsyncDisposable {
     // A run writes one turn at a time, so the result of a step may have waited for that write.
     await nextTurn(this.#caller.clock);
     await this.#caller.resultsWritten();
-    await Promise.all([...this.#leaseKeepers.values()].map((keeper) => keeper.settled()));
-  }
-
-  #leaseKeeper(queueName: string): LeaseKeeper {
-    const known = this.#leaseKeepers.get(queueName);
-    if (known !== undefined) return known;
-    const keeper = new LeaseKeeper(this.#caller, queueName);
-    this.#leaseKeepers.set(queueName, keeper);
-    this.#caller.channel.onLoss?.((loss) => keeper.disconnected(loss), keeper);
-    return keeper;
+    await Promise.all(this.#leaseKeepers.all.map((keeper) => keeper.settled()));
   }
 }

@@ -22,6 +22,7 @@ export class TaskCourier implements Courier<DeliveredTask> {
     // An aborted request would lose the answer that the run waits for.
     this.#keeper.onStop = () => {};
     caller.channel.onLoss?.((loss) => this.#keeper.disconnected(loss));
+    caller.channel.onTimeJump?.(() => this.#keeper.checkLeases());
     caller.channel.onNotice?.((notice) => {
       if ("queue" in notice && notice.queue === this.#keeper.queue) this.#keeper.noticed(notice);
     });

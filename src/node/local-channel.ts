@@ -76,7 +76,7 @@ export class LocalChannel implements Channel {
   readonly #hold: ProcessHold | undefined;
   /** Calls since the last yield: a loop of instant reads must not starve the event loop. */
   #inTurn = 0;
-  readonly #lossListeners: ((loss: Loss) => void)[] = [];
+  readonly #lossListeners = new Set<(loss: Loss) => void>();
   readonly #noticeListeners: ((notice: Notice) => void)[] = [];
   #closed = false;
 
@@ -266,7 +266,11 @@ export class LocalChannel implements Channel {
   }
 
   onLoss(listener: (loss: Loss) => void): void {
-    this.#lossListeners.push(listener);
+    this.#lossListeners.add(listener);
+  }
+
+  offLoss(listener: (loss: Loss) => void): void {
+    this.#lossListeners.delete(listener);
   }
 
   onNotice(listener: (notice: Notice) => void): void {

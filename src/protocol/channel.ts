@@ -172,6 +172,8 @@ export interface Channel {
    * one that owns `leases`, or by default the one that owns the sessions.
    */
   onLoss?(listener: (loss: Loss) => void, leases?: QueueLeases): void;
+  /** Removes a listener of {@link onLoss}. */
+  offLoss?(listener: (loss: Loss) => void): void;
   /** Calls `listener` with notifications about held tasks and sessions that are not detached. */
   onNotice?(listener: (notice: Notice) => void): void;
   /** Estimated log time, which leases expire by, in ms since 1970. It may step backwards. */

@@ -31,6 +31,8 @@ export class LeaseKeeper {
   /** Called when a workflow run stops a held task, perhaps more than once. */
   onStop = (held: HeldTask): unknown =>
     held.isUnstarted ? this.refuse(held) : held.stop(this.queue);
+  /** The feeds, and the settlements that pause between their attempts. */
+  usersCount = 0;
   readonly #held = new PlacedSet<HeldTask>();
   readonly #batches: SettlementBatches;
   readonly #renewal: LeaseRenewal;
@@ -66,6 +68,11 @@ export class LeaseKeeper {
     return this.#held.size === 0 && this.#batches.isIdle;
   }
 
+  /** Whether the client may still need it. See `lease-keepers.ts`. */
+  get isInUse(): boolean {
+    return !this.isIdle || this.usersCount > 0 || this.ends.hasWaiters;
+  }
+
   /** Whether a settlement has no response yet. */
   get isSettling(): boolean {
     return !this.#batches.isIdle;
@@ -86,6 +93,11 @@ export class LeaseKeeper {
   /** Whether the task or its lease has expired by estimated log time, so that it must not start. */
   hasExpired({ leaseEndsAtMs, expiresAtMs = Infinity }: HeldTask): boolean {
     return Math.min(leaseEndsAtMs, expiresAtMs) <= this.caller.channel.serverNowMs();
+  }
+
+  /** Call when log time has jumped. */
+  checkLeases(): void {
+    this.#renewal.checkLeases();
   }
 
   /** See {@link LeaseRenewal.maybePostpone}. */
@@ -111,7 +123,8 @@ export class LeaseKeeper {
     const send = (): Promise<void> => this.#batches.nack(held, manner);
     return send().catch((error: unknown) => {
       if (!isDiskFull(error) || manner.dead === true) throw error;
-      return this.#nackAfterPause(held, send);
+      this.usersCount++;
+      return this.#nackAfterPause(held, send).finally(() => this.usersCount--);
     });
   }
 

@@ -39,7 +39,6 @@ export class LeaseRenewal {
     this.#caller = caller;
     this.#held = held;
     this.#actions = actions;
-    caller.channel.onTimeJump?.(() => this.#checkLeases());
   }
 
   /** Call after adding a task to the held ones. */
@@ -106,14 +105,15 @@ export class LeaseRenewal {
     this.#checkDueMs = this.#caller.clock.monotonicMs() + this.#checkEveryMs;
     this.#timer = this.#caller.clock.after(this.#checkEveryMs, () => {
       this.#timer = undefined;
-      this.#checkLeases();
+      this.checkLeases();
       this.#checkDueMs = Infinity;
       if (this.#held.size === 0) this.#shortestLeaseMs = Infinity;
       this.#scheduleCheck();
     });
   }
 
-  #checkLeases(): void {
+  /** Also call it when log time has jumped. */
+  checkLeases(): void {
     const { channel } = this.#caller;
     const nowMs = channel.serverNowMs();
     const ownMs = this.#caller.clock.monotonicMs();

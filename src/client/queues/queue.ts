@@ -23,7 +23,7 @@ import { consumeNames, type ConsumeOptions, Consumer, type ConsumerParts } from 
 import type { QueueDefinition } from "../definitions.ts";
 import { optionalMs } from "../duration.ts";
 import type { Running } from "../feed-reader.ts";
-import type { LeaseKeeper } from "./lease-keeper.ts";
+import type { LeaseKeepers } from "./lease-keepers.ts";
 import { isMalformed } from "../older-server.ts";
 import { handlerGiven, optionsOf } from "../options.ts";
 import { eventsOf, type EventsOptions, type SeenEvents } from "./queue-events.ts";
@@ -67,12 +67,14 @@ import {
 import type { AnyTransaction } from "./transaction-libraries.ts";
 import { pooledBytes, pooledCopy, whenAllReady, whenReady } from "../values.ts";
 import { type TaskHandler, Worker, workNames, type WorkOptions } from "./worker.ts";
+import { batchNames, type BatchOptions } from "./batch-options.ts";
+import { type BatchHandler, batchPlan } from "./task-batches.ts";
 import { pushInParts } from "./push-each.ts";
 import { itemRequests, type PushItem } from "./push-items.ts";
 
 export interface QueueParts {
   readonly caller: Caller;
-  readonly keeper: LeaseKeeper;
+  readonly keepers: LeaseKeepers;
   readonly running: Set<Running>;
 }
 
@@ -82,26 +84,24 @@ export interface QueueParts {
  */
 export class Queue<In, Out = In, Result = unknown, ResultInput = unknown> {
   static {
-    guardMethods(this, "queue", { counts: { work: 2 } });
+    guardMethods(this, "queue", { counts: { work: 2, workBatches: 2 } });
   }
 
   readonly #definition: QueueDefinition<In, Out, Result>;
   readonly #caller: Caller;
-  readonly #keeper: LeaseKeeper;
-  readonly #parts: ConsumerParts<Out>;
+  readonly #keepers: LeaseKeepers;
+  readonly #running: Set<Running>;
   readonly #named: { readonly queue: string };
 
   constructor(
     definition: QueueDefinition<In, Out, Result>,
-    { caller, keeper, running }: QueueParts,
+    { caller, keepers, running }: QueueParts,
   ) {
     this.#definition = definition;
     this.#caller = caller;
-    this.#keeper = keeper;
+    this.#keepers = keepers;
+    this.#running = running;
     this.#named = { queue: definition.name };
-    const { values, results, settings } = definition;
-    const isLimited = typeof (settings.concurrency ?? settings.rate) === "number";
-    this.#parts = { caller, keeper, running, values, results, isLimited };
   }
 
   get name(): string {
@@ -307,7 +307,7 @@ export class Queue<In, Out = In, Result = unknown, ResultInput = unknown> {
     const given = optionsOf(options, { onProgress: true, ...limitNames }, "result");
     this.#caller.isolation.awaits(`queue "${this.name}"`);
     return resultOf(
-      await this.#keeper.ends.wait(taskRequest(this.name, task), given),
+      await this.#keepers.of(this.name).ends.wait(taskRequest(this.name, task), given),
       this.#definition,
     );
   }
@@ -347,8 +347,9 @@ export class Queue<In, Out = In, Result = unknown, ResultInput = unknown> {
       ({ tasks } = await this.#caller.call("queue.pop", waiting, given));
       leftMs -= waitMs;
     } while (tasks.length === 0 && leftMs > 0);
-    const held = tasks.map((task) => this.#keeper.hold(task, undefined));
-    const made = held.map((one) => taskOf(one, this.#keeper, this.#parts));
+    const keeper = this.#keepers.of(queue);
+    const held = tasks.map((task) => keeper.hold(task, undefined));
+    const made = held.map((one) => taskOf(one, keeper, this.#definition));
     if (made.every((task) => task instanceof Task)) return made;
     return Promise.all(made.map(async (task) => task));
   }
@@ -383,6 +384,24 @@ export class Queue<In, Out = In, Result = unknown, ResultInput = unknown> {
   work(...given: [TaskHandler<Out>] | [WorkOptions<Out>, TaskHandler<Out>]): Worker<Out> {
     const [options, handler] = handlerGiven<WorkOptions<Out>, TaskHandler<Out>>(given, "work");
     return new Worker(this.#parts, optionsOf(options, workNames, "work"), handler);
+  }
+
+  /**
+   * Runs a `BatchHandler` for up to `size` tasks at a time. Returning acknowledges them. Throwing
+   * fails them all, and `fail` fails one.
+   * @example
+   * await using worker = emails.workBatches({ size: 500, wait: "100ms" }, async (tasks) => {
+   *   await Promise.all(tasks.map((task) => send(task.value)));
+   * });
+   */
+  workBatches(handler: BatchHandler<Out, ResultInput>): Worker<Out>;
+  workBatches(options: BatchOptions<Out>, handler: BatchHandler<Out, ResultInput>): Worker<Out>;
+  workBatches<Handler extends BatchHandler<Out, ResultInput>>(
+    ...given: [Handler] | [BatchOptions<Out>, Handler]
+  ): Worker<Out> {
+    const [options, handler] = handlerGiven<BatchOptions<Out>, Handler>(given, "workBatches");
+    const { size, wait, ...common } = optionsOf(options, batchNames, "workBatches");
+    return new Worker(this.#parts, common, batchPlan<Out, ResultInput>({ size, wait }, handler));
   }
 
   /**
@@ -505,5 +524,12 @@ export class Queue<In, Out = In, Result = unknown, ResultInput = unknown> {
   async retry(options?: WriteOptions): Promise<number> {
     const limited = optionsOf(options, writeNames, "retry");
     return (await this.#caller.call("queue.retry", { queue: this.name }, limited)).count;
+  }
+
+  get #parts(): ConsumerParts<Out> {
+    const { name, values, results, settings } = this.#definition;
+    const isLimited = typeof (settings.concurrency ?? settings.rate) === "number";
+    const keeper = this.#keepers.of(name);
+    return { caller: this.#caller, keeper, running: this.#running, values, results, isLimited };
   }
 }

@@ -42,6 +42,10 @@ export class TaskEnds {
     this.#queue = queue;
   }
 
+  get hasWaiters(): boolean {
+    return this.#waiters.size > 0;
+  }
+
   /** Rejects with TrubaError, with the signal's reason, or with an error of `onProgress`. */
   async wait(request: RequestOf<"queue.task">, options: ResultOptions): Promise<TaskReport> {
     if (request.task !== undefined) return this.#waitFor(request.task, options);

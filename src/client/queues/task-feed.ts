@@ -66,6 +66,7 @@ export class TaskFeed implements TaskHolder {
       ...(this.isDetached && { detached: true }),
       ...present({ leaseMs: optionalMs(options.lease, "lease"), name, isolates: options.isolates }),
     };
+    keeper.usersCount++;
     this.resume();
   }
 
@@ -197,8 +198,10 @@ export class TaskFeed implements TaskHolder {
   }
 
   close(): void {
+    const wasOpen = !this.isClosed;
     this.isClosed = true;
     this.suspend();
+    if (wasOpen) void this.#drained.then(() => this.#keeper.usersCount--);
   }
 
   /** Resolves when the tasks of its closed subscriptions are back, and all settlements are made. */

@@ -4,7 +4,7 @@ import { limits } from "../../base/limits.ts";
 import { present } from "../../base/present.ts";
 import { shown } from "../../base/shown-value.ts";
 import { reasonOf } from "../../protocol/reason.ts";
-import type { HandlerContext } from "../attempt.ts";
+import type { Attempt, HandlerContext } from "../attempt.ts";
 import type { BackoffOptions } from "../backoff.ts";
 import { FatalError } from "../fatal-error.ts";
 import type { ConsumerParts } from "./consumer.ts";
@@ -23,6 +23,7 @@ import type { HeldTask } from "./held-task.ts";
 import { atLeastOne, functionGiven, type NamesOf } from "../options.ts";
 import { nackFields, Task, taskOf } from "./task.ts";
 import { PrefetchWindow } from "./prefetch-window.ts";
+import { type BatchPlan, TaskBatches } from "./task-batches.ts";
 import { TaskFeed } from "./task-feed.ts";
 import { processing } from "../traced-caller.ts";
 import { counterparts, taskCounterparts } from "../counterparts.ts";
@@ -106,7 +107,9 @@ export type TaskHandler<Out> = (task: Task<Out>, context: HandlerContext) => unk
  */
 export class Worker<Out> extends HandlerPool<Task<unknown>> {
   readonly #parts: ConsumerParts<Out>;
-  readonly #handler: TaskHandler<Out>;
+  readonly #handler: (task: Task<Out>, attempt: Attempt) => unknown;
+  /** For `workBatches`. */
+  readonly #batches: TaskBatches<Out> | undefined;
   readonly #feed: TaskFeed;
   readonly #hooks: DeadHooks | undefined;
   readonly #prefetch: number | undefined;
@@ -119,11 +122,19 @@ export class Worker<Out> extends HandlerPool<Task<unknown>> {
   #activeCount = 0;
   #settling = 0;
 
-  constructor(parts: ConsumerParts<Out>, options: WorkOptions<Out>, handler: TaskHandler<Out>) {
+  constructor(
+    parts: ConsumerParts<Out>,
+    options: WorkOptions<Out>,
+    handler: TaskHandler<Out> | BatchPlan<Out>,
+  ) {
     // A pool of `Task<Out>` would keep users from putting different workers into one array.
     super(parts.caller, parts.running, `queue "${parts.keeper.queue}"`, options as WorkOptions);
     this.#parts = parts;
-    this.#handler = handler;
+    if (typeof handler === "function") this.#handler = handler;
+    else {
+      const batches = (this.#batches = this.#createBatches(handler));
+      this.#handler = (task, attempt) => batches.handle(task, attempt);
+    }
     const { prefetch, onDead, detached = false, isolate = true } = options;
     for (const [name, flag] of Object.entries({ detached, isolate }))
       if (typeof flag !== "boolean")
@@ -150,9 +161,13 @@ export class Worker<Out> extends HandlerPool<Task<unknown>> {
     this.start();
   }
 
-  /** The number of handlers currently running. */
+  /** The number of handlers currently running. With batches, the number of their tasks. */
   get inHand(): number {
     return this.#activeCount;
+  }
+
+  protected override checkConcurrency(concurrency: number): void {
+    this.#batches?.checkConcurrency(concurrency);
   }
 
   protected isBusy(): boolean {
@@ -167,22 +182,26 @@ export class Worker<Out> extends HandlerPool<Task<unknown>> {
 
   protected takeWork(): void {
     this.#feed.resume();
+    this.#batches?.startSoon();
     this.#hooks?.fill();
     this.#fill();
   }
 
   protected stopDeliveries(): void {
     this.#feed.suspend();
+    this.#batches?.startSoon();
     this.#hooks?.fill();
   }
 
   protected stopRenewals(): void {
     this.#feed.renewsLeases = false;
+    this.#batches?.startSoon();
     this.#hooks?.stopRenewals();
   }
 
   protected unsubscribe(): void {
     this.#feed.close();
+    this.#batches?.startSoon();
     this.#hooks?.close();
   }
 
@@ -191,13 +210,15 @@ export class Worker<Out> extends HandlerPool<Task<unknown>> {
   }
 
   get #freeHandlers(): number {
-    return Math.max(0, this.concurrency - this.#activeCount - this.#feed.waitingForSpace);
+    const count = this.concurrency * (this.#batches?.size ?? 1);
+    return Math.max(0, count - this.#activeCount - this.#feed.waitingForSpace);
   }
 
   #capacity(started: number): number {
     const { concurrency } = this;
     if (this.#prefetch !== undefined) return Math.max(this.#prefetch, concurrency) - started;
-    const count = this.#parts.isLimited ? 0 : this.#window.count(concurrency);
+    const prefetches = !this.#parts.isLimited && this.#batches === undefined;
+    const count = prefetches ? this.#window.count(concurrency) : 0;
     return this.#freeHandlers + (this.#feed.isCautious ? count : Math.min(count, concurrency));
   }
 
@@ -262,7 +283,8 @@ export class Worker<Out> extends HandlerPool<Task<unknown>> {
     const { caller, keeper, results } = this.#parts;
     const beganMs = caller.clock.monotonicMs();
     const round = held.isSuspect ? undefined : this.isolation.beginWork();
-    const attempt = (held.attempt = this.attempt([held]));
+    const attempt = this.#batches ? this.waitingAttempt(held) : this.attempt([held]);
+    held.attempt = attempt;
     const made = taskOf(held, keeper, this.#parts);
     const task = made instanceof Promise ? await made : made;
     held.onFull = (error) => this.inContext(() => this.#reportFailure(error, task));
@@ -339,6 +361,18 @@ export class Worker<Out> extends HandlerPool<Task<unknown>> {
         this.isolation.endWork(round);
         this.maybeFinish();
       });
+  }
+
+  #createBatches(plan: BatchPlan<Out>): TaskBatches<Out> {
+    return new TaskBatches(plan, {
+      caller: this.#parts.caller,
+      hasResults: this.#parts.results !== undefined,
+      inContext: this.inContext,
+      concurrency: () => this.concurrency,
+      mayStart: () => this.mayStart,
+      closedBy: () => this.closedBy,
+      attempt: (tasks) => this.attempt([tasks]),
+    });
   }
 
   #startHooks(onDead: DeadTaskHandler<Out>): DeadHooks {

@@ -82,8 +82,7 @@ export class RespChannel implements Channel {
   readonly #router: Router;
   readonly #subscriptions = new RespSubscriptions(() => this.#level);
   readonly #unsent: Unsent[] = [];
-  readonly #lossListeners: { listener: (loss: Loss) => void; leases: QueueLeases | undefined }[] =
-    [];
+  readonly #lossListeners = new Map<(loss: Loss) => void, QueueLeases | undefined>();
   readonly #noticeListeners: ((notice: Notice) => void)[] = [];
   /** The latest heartbeat, which is kept while no node is reachable. */
   #heartbeat: Heartbeat | undefined;
@@ -301,7 +300,11 @@ export class RespChannel implements Channel {
   }
 
   onLoss(listener: (loss: Loss) => void, leases?: QueueLeases): void {
-    this.#lossListeners.push({ listener, leases });
+    this.#lossListeners.set(listener, leases);
+  }
+
+  offLoss(listener: (loss: Loss) => void): void {
+    this.#lossListeners.delete(listener);
   }
 
   onNotice(listener: (notice: Notice) => void): void {
@@ -482,7 +485,8 @@ export class RespChannel implements Channel {
   }
 
   *#leasedQueues(): Iterable<string> {
-    for (const { leases } of this.#lossListeners) if (leases?.isIdle === false) yield leases.queue;
+    for (const leases of this.#lossListeners.values())
+      if (leases?.isIdle === false) yield leases.queue;
     yield* this.#subscriptions.queues();
   }
 
@@ -491,7 +495,7 @@ export class RespChannel implements Channel {
     router.changed();
     const loss = { reclaim: supports(this.level, "reclaim") ? this.#reclaim : undefined };
     // Report the loss of held work before any unknown outcome.
-    for (const { listener, leases } of this.#lossListeners)
+    for (const [listener, leases] of this.#lossListeners)
       if (leases && router.isActive ? router.holderOf(leases.queue) === link : isFirst)
         listener(loss);
     this.#subscriptions.end(connectionLost(reason), link);
@@ -520,7 +524,7 @@ export class RespChannel implements Channel {
 
   /** A single node has returned with other data, in which the same leases may be another's. */
   #forgetWork(): void {
-    for (const { listener } of this.#lossListeners) listener({ hasOtherData: true });
+    for (const listener of this.#lossListeners.keys()) listener({ hasOtherData: true });
     this.#refuseUnsent(
       () => new TrubaError("LEASELOST", "the node now belongs to another cluster"),
       ({ keepsWaiting }) => keepsWaiting === true,
