@@ -33,6 +33,19 @@ export const queueActivity = {
   incomplete: flag("set if the queue's partition did not respond").optional(),
 };
 
+export const queueGroups = {
+  total: count("groups with unfinished tasks", { example: 1 }),
+  groups: list(
+    object({
+      group: text("its name"),
+      waiting: count("its waiting tasks", { example: 1 }),
+      leased: count("its leased tasks"),
+    }),
+    "the groups with the most waiting tasks, largest first",
+  ),
+  incomplete: flag("set if the queue's partition did not respond").optional(),
+};
+
 const worker = {
   node: text("the node that the worker is connected to"),
   holder: text("the id of its connection, as queue.peek reports it with holders"),
@@ -127,6 +140,7 @@ export const foundQueues = {
 export type WorkCounts = Readonly<Record<keyof typeof workSeries, number>>;
 export type Activity = ValuesOf<typeof activity>;
 export type QueueActivity = ValuesOf<typeof queueActivity>;
+export type QueueGroups = ValuesOf<typeof queueGroups>;
 export type QueueWorkers = ValuesOf<typeof queueWorkers>;
 export type RunningTask = ValuesOf<typeof runningTask>;
 export type RunningTasks = ValuesOf<typeof runningTasks>;

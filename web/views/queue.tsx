@@ -1,4 +1,4 @@
-/** One queue: its tasks by state, its events, charts and workers, and its settings. */
+/** One queue: its tasks by state, its groups, events, charts and workers, and its settings. */
 import { type Address, href, oneOf, wholeNumberOf } from "../address.ts";
 import { deadCount } from "../attention.ts";
 import { useFeature } from "../node-context.ts";
@@ -12,6 +12,7 @@ import { type Answer, call } from "../verbs.ts";
 import { HandlerNotice } from "./handler-notice.tsx";
 import { PurgeDone, QueueActions, StateActions } from "./queue-actions.tsx";
 import { QueueCharts } from "./queue-charts.tsx";
+import { Groups } from "./queue-groups.tsx";
 import { Health } from "./queue-health.tsx";
 import { History } from "./queue-history.tsx";
 import { QueueSettings } from "./queue-settings.tsx";
@@ -29,6 +30,7 @@ const allTabs = [
   "leased",
   "dead",
   "done",
+  "groups",
   "history",
   "activity",
   "workers",
@@ -49,10 +51,14 @@ export function Queue({ queue, query }: { queue: string; query: Address["query"]
     [queue],
   );
   const canKeepValues = useFeature("keepValues");
-  const tabs = allTabs.filter((each) => each !== "done" || canKeepValues);
+  const stats = polled.value;
+  const hasGroups = (stats?.groups ?? stats?.groupConcurrency) !== undefined;
+  const tabs = allTabs.filter((each) => {
+    if (each === "groups") return hasGroups || query["state"] === each;
+    return each !== "done" || canKeepValues;
+  });
   const tab = oneOf(tabs, query["state"]) ?? "waiting";
   const searchesAll = Boolean(query["match"]) && tab !== "dead";
-  const stats = polled.value;
   return (
     <>
       <Title
@@ -76,6 +82,7 @@ export function Queue({ queue, query }: { queue: string; query: Address["query"]
                 count: countOf(loaded, state),
               }))}
             />
+            {tab === "groups" && <Groups stats={loaded} />}
             {tab === "activity" && <QueueCharts queue={queue} />}
             {tab === "workers" && <Workers queue={queue} />}
             {tab === "settings" && <QueueSettings stats={loaded} />}
@@ -93,6 +100,7 @@ export function Queue({ queue, query }: { queue: string; query: Address["query"]
 const isState = (tab: string): tab is State => tab in emptyTexts;
 
 function countOf(stats: Stats, tab: Tab): number | undefined {
+  if (tab === "groups") return stats.groups ?? 0;
   if (!isState(tab)) return undefined;
   if (tab === "done") return stats.done ?? (stats.keepValues ? 0 : undefined);
   return tab === "dead" ? deadCount(stats) : stats[tab];

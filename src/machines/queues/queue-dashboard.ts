@@ -1,12 +1,14 @@
 /** Reads for the console and the metrics, which no verb offers. */
+import { prefixLength } from "../../base/bisect.ts";
 import { limits } from "../../base/limits.ts";
-import type { QueueActivity, RunningTask } from "../../protocol/overview.ts";
+import type { QueueActivity, QueueGroups, RunningTask } from "../../protocol/overview.ts";
 import { detached, ownerText } from "../owner.ts";
 import type { Totals } from "./health/outcomes.ts";
 import { longestLeases } from "./health/running-tasks.ts";
 import { dead, leased, waiting } from "./rows/delivery-row.ts";
 import type { QueueTables } from "./queue-tables.ts";
 import type { QueueState } from "./queue.ts";
+import type { TaskGroup } from "./task-groups.ts";
 
 export interface QueueHolders {
   readonly leased: number;
@@ -80,6 +82,26 @@ export class QueueDashboard {
     return queue && this.#tables.meter.activity.read(queue, asked);
   }
 
+  /** Visits all groups, because an index by size would cost every push and delivery. */
+  groups(name: string): QueueGroups | undefined {
+    const queue = this.#tables.named(name);
+    if (queue === undefined) return undefined;
+    const largest: TaskGroup[] = [];
+    for (const group of queue.groups?.all ?? []) {
+      const last = largest[limits.listedGroupsMaxCount - 1];
+      if (!isLarger(group, last)) continue;
+      const index = prefixLength(largest, (other) => !isLarger(group, other));
+      largest.splice(index, 0, group);
+      if (last !== undefined) largest.pop();
+    }
+    const groups = largest.map(({ name: group, waitingCount, leasedCount }) => ({
+      group,
+      waiting: waitingCount,
+      leased: leasedCount,
+    }));
+    return { total: queue.groups?.count ?? 0, groups };
+  }
+
   /** The leased tasks of all queues that have been held longest. */
   running(asked: { nowMs: number; count: number }): { total: number; tasks: RunningTask[] } {
     const tables = this.#tables;
@@ -114,4 +136,10 @@ export class QueueDashboard {
   #namesOf(isWanted: (queue: QueueState) => boolean): string[] {
     return [...this.#tables.all].filter(isWanted).map(({ name }) => name);
   }
+}
+
+/** Compares waiting tasks, and then leased ones. Without `other`, the group must have either. */
+function isLarger(group: TaskGroup, other: TaskGroup | undefined): boolean {
+  const moreWaiting = group.waitingCount - (other?.waitingCount ?? 0);
+  return (moreWaiting || group.leasedCount - (other?.leasedCount ?? 0)) > 0;
 }

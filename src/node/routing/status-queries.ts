@@ -56,6 +56,8 @@ export const statusQueries = {
     input: { queue: string; sinceMs: number; nowMs: number },
   ) => stack.queues.dashboard.activity(input),
 
+  "queue.groups": ({ stack }: Partition, queue: string) => stack.queues.dashboard.groups(queue),
+
   "queue.holders": ({ stack }: Partition, queue: string) => stack.queues.dashboard.holders(queue),
 
   /**

@@ -113,7 +113,7 @@ export type QueueHealth = {
   readonly failing?: boolean;
   /**
    * Present if tasks are late and the queue does not catch up. It names the likely cause: no worker,
-   * a hung handler, failures, the queue's own rate or concurrency, or too few workers.
+   * a hung handler, failures, the queue's own limits, or too few workers.
    */
   readonly late?: "unattended" | "hung" | "failures" | "limit" | "backlog";
   /** With `late`: the task that holds up its group, if only that group is late. */

@@ -1,4 +1,4 @@
-/** A queue's activity and workers, and all running tasks, from any node and without a majority. */
+/** A queue's activity, groups and workers, and all running tasks, from any node and without a majority. */
 import { supports } from "../../base/feature-level.ts";
 import { limits } from "../../base/limits.ts";
 import { present } from "../../base/present.ts";
@@ -11,6 +11,7 @@ import type { PartitionRoute, QueryOptions } from "../../node/routing/route.ts";
 import { slotOfName } from "../../slots/slots.ts";
 import type {
   QueueActivity,
+  QueueGroups,
   QueueWorker,
   QueueWorkers,
   RunningTask,
@@ -37,6 +38,15 @@ export async function activityOfQueue(
     route.query("queue.activity", input, options),
   );
   return activity ?? { ...noActivity, incomplete: true };
+}
+
+/** Throws TrubaError NOQUEUE. */
+export async function groupsOfQueue(context: ServerContext, queue: string): Promise<QueueGroups> {
+  const none = { total: 0, groups: [] };
+  const groups = await askQueue(context, queue, none, (route, options) =>
+    route.query("queue.groups", queue, options),
+  );
+  return groups ?? { ...none, incomplete: true };
 }
 
 /** Throws TrubaError NOQUEUE. */

@@ -25,6 +25,21 @@ async function deadTasks(db: Truba, name: string, payloads: readonly string[], r
 suite("queues in the console", { skip: notBuilt || noChromium }, () => {
   const shared = sharedConsole();
 
+  test("lists the groups with the most waiting tasks", async () => {
+    const { db, ui } = shared;
+    const tenants = db.queue(queue("tenants", { groupConcurrency: 2 }));
+    await tenants.create();
+    await tenants.pushMany(["a", "b"], { group: "small" });
+    await tenants.pushMany(["a", "b", "c", "d", "e"], { group: markup });
+    await tenants.pop({ lease: "1h" });
+    await ui.visit("queues/tenants");
+    await ui.page.getByRole("link", { name: /^Groups/ }).click();
+    await ui.seesRows("Groups", [markup, "small"]);
+    await ui.page.getByRole("cell", { name: "1 of 2" }).waitFor();
+    await checkPage(ui.page, "queue-groups");
+    await tenants.delete();
+  });
+
   test("revives a dead task in three clicks from the overview, and escapes markup", async () => {
     const { db, ui } = shared;
     const large = JSON.stringify({ note: markup, text: "x".repeat(50_000) });

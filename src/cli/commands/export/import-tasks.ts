@@ -103,7 +103,7 @@ export class TaskImport {
     const { queue } = first.push;
     const { deadLetter = null } = this.#settingsOf(first);
     if (this.isLetter(first)) await this.#caller.call("queue.alter", { queue, deadLetter });
-    // A group delivers one task at a time.
+    // A group delivers only some of its tasks at a time.
     while (added.size > 0) {
       const request = { queue, count: added.size, leaseMs: limits.leaseMaxMs };
       const { tasks } = await this.#caller.call("queue.pop", request);

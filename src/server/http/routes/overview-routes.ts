@@ -1,9 +1,11 @@
 /** Dashboard routes: queue search, workers, running tasks and activity. They need no majority. */
+import { limits } from "../../../base/limits.ts";
 import { type ValuesOf, count } from "../../../protocol/verbs/field.ts";
 import {
   activity,
   foundQueues,
   queueActivity,
+  queueGroups,
   queueSearch,
   queueWorkers,
   runningQuery,
@@ -12,7 +14,12 @@ import {
 import { verbs } from "../../../protocol/verbs/verbs.ts";
 import type { ActivityRecorder } from "../../status/activity-recorder.ts";
 import { searchQueues } from "../../status/queue-search.ts";
-import { activityOfQueue, runningTasksOf, workersOfQueue } from "../../status/queue-status.ts";
+import {
+  activityOfQueue,
+  groupsOfQueue,
+  runningTasksOf,
+  workersOfQueue,
+} from "../../status/queue-status.ts";
 import type { ServerContext } from "../../server-context.ts";
 import { type Route, jsonAnswer } from "../route.ts";
 
@@ -21,6 +28,7 @@ const { wait } = runningQuery;
 // The name is not in the path, because a browser would rewrite one such as `..`.
 const { queue } = verbs["queue.stats"].request;
 const activityQuery = { queue, sinceMs };
+const groupsQuery = { queue };
 const workersQuery = { queue, wait };
 
 export function overviewRoutes(context: ServerContext, recorder: ActivityRecorder): Route[] {
@@ -55,6 +63,19 @@ export function overviewRoutes(context: ServerContext, recorder: ActivityRecorde
       errors: ["BADQUEUENAME", "NOQUEUE"],
       handle: async ({ query }) =>
         jsonAnswer(await activityOfQueue(context, query as ValuesOf<typeof activityQuery>)),
+    },
+    {
+      method: "GET",
+      path: "/v1/queue-groups",
+      group: "queues",
+      role: "read",
+      summary: "List a queue's groups with the most waiting tasks",
+      description: `Lists up to ${limits.listedGroupsMaxCount} groups that have waiting or leased tasks.`,
+      query: groupsQuery,
+      answers: { 200: { description: "the groups, largest first", json: queueGroups } },
+      errors: ["BADQUEUENAME", "NOQUEUE"],
+      handle: async ({ query }) =>
+        jsonAnswer(await groupsOfQueue(context, (query as ValuesOf<typeof groupsQuery>).queue)),
     },
     {
       method: "GET",
