@@ -37,7 +37,7 @@ const table = {
   documents: { minutes: 2, needs: [] },
   archive: { minutes: 17, needs: [seaweed, disk(20)] },
   backlog: { minutes: 25, needs: [disk(22)] },
-  "task-groups": { minutes: 1, needs: [disk(1)] },
+  "task-groups": { minutes: 2, needs: [disk(1)] },
   "queue-health": { minutes: 1, needs: [disk(1)], comparesBuilds: true },
   "item-memory": { minutes: 5, needs: [], page: "docs/operations/memory.md", isUntimed: true },
   "bundle-size": { minutes: 1, needs: [], isUntimed: true },

@@ -55,6 +55,8 @@ await tasks("a task with a dedup id", (at) => ({ dedup: `id${at}` }));
 await tasks("a delayed task", () => ({ delay: "1h" }));
 await tasks("a task with a priority of its own", (at) => ({ priority: 1.8e12 + at }), "ranked");
 await tasks("a task in a group of its own", (at) => ({ group: `id${at}` }));
+await tasks("a task in one large group", () => ({ group: "id" }));
+await tasks("the same, with `groupConcurrency`", () => ({ group: "id" }), "fair");
 await failed("a task that failed once", { times: 1, dead: false });
 await failed("a dead task after one failure", { times: 1, dead: true });
 await failed("a dead task after ten failures", { times: 10, dead: true });
@@ -137,6 +139,7 @@ async function measure(
   await using node = await ServerProcess.start({ http: anyPort });
   await using db = await connect(node.address, { timeout: "1m" });
   await db.queue(queue("q", { maxDeliveries: 10 })).create();
+  await db.queue(queue("fair", { groupConcurrency: 4 })).create();
   await db.queue(queue("ranked", { priorities: "any" })).create();
   await times(queuesCount, (index) => db.queue(`q${index}`).create());
   await db.sessions(session("kind", { repeats: 1 })).create();

@@ -1,5 +1,6 @@
 /**
- * The cost of a task in one of many groups, beside a task without a group. README.md has the method.
+ * The cost of a task in one of many fair or serial groups, beside a task without a group. README.md
+ * has the method.
  *
  *     node --import tsx bench/task-groups.ts [--groups 100000] [--rounds 5] [--quick]
  */
@@ -10,7 +11,7 @@ import { TemporaryDirectory } from "../test/support/resources.ts";
 import { inFlight } from "./harness/callers.ts";
 import { positive } from "./harness/flags.ts";
 import { report } from "./harness/report.ts";
-import { inTurns } from "./harness/rounds.ts";
+import { inWarmTurns } from "./harness/rounds.ts";
 import { type Figures, figureRows } from "./harness/table.ts";
 
 const { values: flags } = parseArgs({
@@ -23,15 +24,17 @@ const { values: flags } = parseArgs({
 const groupsCount = positive("groups", flags.groups ?? (flags.quick ? "5000" : "100000"));
 const rounds = positive("rounds", flags.rounds ?? (flags.quick ? "1" : "5"));
 const tasksCount = 3 * groupsCount;
+const kinds = ["fair groups", "serial groups", "no groups"] as const;
 const concurrency = 64;
 const payload = Buffer.alloc(100, 0x61);
 const { open } = await loadLibrary();
 
 /** The cost of one task: its push, its delivery and its acknowledgement. */
-async function measure(isGrouped: boolean): Promise<Figures> {
+async function measure(kind: (typeof kinds)[number]): Promise<Figures> {
   using folder = new TemporaryDirectory();
   await using db = await open(folder.path);
-  const jobs = db.queue("bench");
+  const jobs = db.queue("bench", kind === "fair groups" ? { groupConcurrency: 4 } : {});
+  const isGrouped = kind !== "no groups";
   await jobs.create();
   const startMs = performance.now();
   const startUsage = process.cpuUsage();
@@ -54,5 +57,9 @@ async function measure(isGrouped: boolean): Promise<Figures> {
   };
 }
 
-const rows = figureRows("a task", await inTurns([true, false], rounds, measure));
+const [fair = [], serial = [], plain = []] = await inWarmTurns(kinds, rounds, measure);
+const rows = [
+  ...figureRows("with `groupConcurrency`", [fair, plain]),
+  ...figureRows("in order", [serial, plain]),
+];
 report({ rounds, tables: [[["Figure", "In a group", "Without a group", "Ratio"], ...rows]] });

@@ -1,4 +1,6 @@
 /** The workers of one process. Their handlers and hooks note all that they do in a journal. */
+import type { DeadTaskHandler } from "../../src/client/queues/dead-hooks.ts";
+import type { Task } from "../../src/client/queues/task.ts";
 import type { Truba } from "../../src/client/truba.ts";
 
 export interface QueuePlan {
@@ -10,7 +12,12 @@ export interface QueuePlan {
     readonly keepDead?: { readonly for?: number; readonly count?: number };
     readonly deadLetter?: string;
   };
-  readonly work: { readonly concurrency: number; readonly prefetch?: number };
+  /** With `size`, the worker has a batch handler. */
+  readonly work: {
+    readonly concurrency: number;
+    readonly prefetch?: number;
+    readonly size?: number;
+  };
 }
 
 /** The payload of a task. */
@@ -43,36 +50,31 @@ export function failureOf({ id }: Job): string {
 }
 
 export function workOnJobs(db: Truba, queues: readonly QueuePlan[], own: WorkerProcess) {
-  const workers = queues.map(({ name, work }) =>
-    db.queue(name).work(
-      {
-        ...work,
-        backoff: { first: 50, max: 200 },
-        onError() {},
-        async onDead({ value }, { message: reason }) {
-          const { id: job, hookMs } = JSON.parse(Buffer.from(value).toString()) as Job;
-          own.note({ event: "hook started", job, reason });
-          if (hookMs > 0) await own.sleep(hookMs);
-          const fails = own.chance(0.05);
-          own.note({ event: fails ? "hook failed" : "hook finished", job });
-          if (fails) throw new Error("the mail server is down");
-        },
-      },
-      async (task) => {
-        const job = task.json() as Job;
-        own.note({
-          event: "started",
-          job: job.id,
-          deliveries: task.deliveries,
-          isLast: task.isLast,
-        });
-        if (job.handlerMs > 0) await own.sleep(job.handlerMs);
-        own.note({ event: ends[job.kind], job: job.id });
-        if (job.kind === "poison") own.crash();
-        if (job.kind !== "good") throw new Error(failureOf(job));
-      },
-    ),
-  );
+  const onDead: DeadTaskHandler<Uint8Array> = async ({ value }, { message: reason }) => {
+    const { id: job, hookMs } = JSON.parse(Buffer.from(value).toString()) as Job;
+    own.note({ event: "hook started", job, reason });
+    if (hookMs > 0) await own.sleep(hookMs);
+    const fails = own.chance(0.05);
+    own.note({ event: fails ? "hook failed" : "hook finished", job });
+    if (fails) throw new Error("the mail server is down");
+  };
+  const handle = async (task: Task<unknown>): Promise<void> => {
+    const job = task.json() as Job;
+    own.note({ event: "started", job: job.id, deliveries: task.deliveries, isLast: task.isLast });
+    if (job.handlerMs > 0) await own.sleep(job.handlerMs);
+    own.note({ event: ends[job.kind], job: job.id });
+    if (job.kind === "poison") own.crash();
+    if (job.kind !== "good") throw new Error(failureOf(job));
+  };
+  const workers = queues.map(({ name, work }) => {
+    const options = { ...work, backoff: { first: 50, max: 200 }, onError() {}, onDead };
+    if (work.size === undefined) return db.queue(name).work(options, handle);
+    return db
+      .queue(name)
+      .workBatches({ ...options, wait: 50 }, (tasks, { fail }) =>
+        Promise.all(tasks.map((task) => handle(task).catch((error: unknown) => fail(task, error)))),
+      );
+  });
   // A dead letter is usually acknowledged before its hook has run.
   const letters = queues.flatMap(({ settings }) => settings.deadLetter ?? []);
   return [...workers, ...letters.map((name) => db.queue(name).work({ onError() {} }, () => {}))];

@@ -53,7 +53,9 @@ export function checkTasks(
   }
   deliveries.sort((a, b) => a.lease - b.lease);
   checkLimits(plan, deliveries);
-  checkGroups(plan, deliveries);
+  const { groupConcurrency } = plan.settings;
+  if (typeof groupConcurrency === "number") checkFairGroups(plan, groupConcurrency, deliveries);
+  else checkGroups(plan, deliveries);
   const { waiting, delayed, leased, rate } = queues.read("queue.stats", { queue });
   if (waiting > 0 && delayed + leased === 0 && rate === undefined && queues.readyCount(queue) === 0)
     throw new SimulationError(
@@ -122,6 +124,28 @@ function checkGroups(
     if (before.task > one.task)
       throw new SimulationError(`group: ${name} is handed out after task ${before.task}`);
     if (waits || one.deliveries > 1) continue;
+    const passed = singles.find(({ task, lease }) => task < before.lease && lease > one.lease);
+    if (passed !== undefined)
+      throw new SimulationError(
+        `turns: ${name} had a second turn before task ${passed.task} had one`,
+      );
+  }
+}
+
+function checkFairGroups(
+  { settings, waits, revives }: TaskPlan,
+  limit: number,
+  deliveries: readonly Delivery[],
+): void {
+  const singles = deliveries.filter((one) => one.group === undefined && one.deliveries === 1);
+  for (const [at, one] of deliveries.entries()) {
+    if (one.group === undefined) continue;
+    const earlier = deliveries.slice(0, at).filter(({ group }) => group === one.group);
+    const name = `task ${one.task} of group ${one.group} of ${settings.queue}`;
+    if (earlier.filter(({ toMs }) => toMs > one.fromMs).length >= limit)
+      throw new SimulationError(`group: ${name} is handed out beyond the limit of ${limit}`);
+    const before = earlier.at(-1);
+    if (before === undefined || waits || revives) continue;
     const passed = singles.find(({ task, lease }) => task < before.lease && lease > one.lease);
     if (passed !== undefined)
       throw new SimulationError(

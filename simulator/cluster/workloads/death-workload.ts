@@ -75,7 +75,8 @@ export class DeathWorkload {
     ]);
     await scenario.judge({ isCalm: true, mayBeLost: false });
     const drills = new RecallDrills(scenario);
-    for (const queue of queues) await drills.play(queue);
+    // A batch handler prefetches nothing.
+    for (const queue of queues) if (queue.work.size === undefined) await drills.play(queue);
     await scenario.judge({ isCalm: true, mayBeLost: false });
     await scenario.judgeKeptTasks();
     this.counts = { ...scenario.counts, recalled: drills.recalledCount };
@@ -133,6 +134,9 @@ function drawQueue(random: Random, name: string): QueuePlan {
   return {
     name,
     settings: { lease: pick(random, [3_000, 6_000]), ...attempts, ...dead },
-    work: { concurrency: pick(random, [1, 4]), ...(chance(random, 0.4) && { prefetch: 8 }) },
+    work: {
+      concurrency: pick(random, [1, 4]),
+      ...pick(random, [{ prefetch: 8 }, { prefetch: 8 }, {}, {}, { size: 3 }]),
+    },
   };
 }

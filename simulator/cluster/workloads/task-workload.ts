@@ -1,6 +1,6 @@
 /**
- * Load on queues with task groups, concurrency limits or rate limits. The queues keep their events
- * for the checks.
+ * Load on queues with serial or fair groups, concurrency limits or rate limits. The queues keep
+ * their events for the checks.
  */
 import { must } from "../../../src/base/assert.ts";
 import { limits } from "../../../src/base/limits.ts";
@@ -44,6 +44,7 @@ export class TaskWorkload implements MachineWorkload {
         rate: chance(random, 0.5) ? pick(random, [2, 6]) : null,
         ratePeriodMs: pick(random, [300, 5_000]),
         keepMs: limits.keepMaxMs,
+        ...(chance(random, 0.3) && { groupConcurrency: pick(random, [1, 2]) }),
       };
       // A queue with a dead-letter queue keeps no dead task to revive.
       const revives = settings.deadLetter === null && chance(random, 0.7);
@@ -57,6 +58,8 @@ export class TaskWorkload implements MachineWorkload {
     const played = must(this.#queues[partition]);
     const step = stepOf(played, random);
     if (step.verb === "queue.retry" && !accept(this.#nodes(), "retryAll")) return [];
+    const isFair = played.plan.settings.groupConcurrency !== undefined;
+    if (isFair && !accept(this.#nodes(), "batchedGroups")) return [];
     const requestId = step.verb === "queue.pop" ? undefined : this.#book.requestId(random);
     // The second acknowledgement fails, so the first is undone with its event and its turn.
     const group = step.verb === "queue.ack" && chance(random, 0.1);

@@ -43,6 +43,7 @@ export interface Lane {
 
 export const loads: Record<LoadName, (context: LoadContext) => Promise<Lane>> = {
   tasks,
+  tenants,
   bullmq,
   workflows,
   streams,
@@ -91,6 +92,49 @@ async function tasks({ truba, db, tag, lane, onError }: LoadContext): Promise<La
   return {
     operate: () =>
       count++ % 10 === 0 ? die(randomUUID(), payload(1)) : succeed(randomUUID(), payload(1 / 2)),
+    stop: () => worker.stop(),
+  };
+}
+
+/**
+ * Fair groups with new names, a batch handler, and keys that are kept for a time. One task of each
+ * operation fails once. Every fifth operation also uses a queue of its own.
+ */
+async function tenants({ truba, db, tag, lane, onError }: LoadContext): Promise<Lane> {
+  const text = truba.json<string>();
+  const settings = { schema: text, result: text, keep, groupConcurrency: 2 } as const;
+  const queue = db.queue(truba.queue(`${tag}tenants`, settings));
+  await queue.create();
+  const busy = new Error("the tenant is busy");
+  const worker = queue.workBatches(
+    {
+      size: 4,
+      wait: 5,
+      backoff: { first: 1 },
+      onError: (error) => error === busy || onError(error),
+    },
+    (batch, { fail }) => {
+      for (const task of batch) if (task.name === "busy" && task.deliveries === 1) fail(task, busy);
+      return batch.map(({ value }) => value);
+    },
+  );
+  let count = lane;
+  return {
+    async operate() {
+      const group = randomUUID();
+      const pushes = ["busy", "echo", "echo"].map(async (name) => {
+        const [key, value] = [randomUUID(), payload(1 / 6)];
+        await queue.push(value, { key, name, group, keepDone: { for: keep } });
+        assert.ok((await queue.result({ key })) === value, "a task of a batch has a wrong result");
+      });
+      await Promise.all(pushes);
+      if (++count % 5 !== 0) return;
+      const own = db.queue(`${tag}${group}`);
+      await own.create();
+      await own.push("a row");
+      await (await own.pop())?.ack();
+      await own.delete();
+    },
     stop: () => worker.stop(),
   };
 }

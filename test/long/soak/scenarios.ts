@@ -11,6 +11,7 @@ import { must } from "../../../src/base/assert.ts";
 
 export const loadNames = [
   "tasks",
+  "tenants",
   "bullmq",
   "workflows",
   "sessions",
