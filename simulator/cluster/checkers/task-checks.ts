@@ -22,6 +22,8 @@ export interface TaskPlan {
 interface Delivery extends DeliveredTask {
   readonly fromMs: number;
   readonly toMs: number;
+  /** Whether the task was dead before this delivery. */
+  readonly hasDied: boolean;
 }
 
 /** Throws SimulationError. */
@@ -77,7 +79,8 @@ export function eventsByTask(queues: QueueMachine, queue: string): Map<number, Q
 function deliveryOf(task: DeliveredTask, events: readonly QueueEvent[] = []): Delivery {
   const fromMs = task.leaseEndsAtMs - must(task.leaseMs);
   const end = events.find((one) => one.atMs >= fromMs && one.deliveries === task.deliveries);
-  return { ...task, fromMs, toMs: end?.atMs ?? Infinity };
+  const hasDied = events.some(({ type, atMs }) => type === "dead" && atMs <= fromMs);
+  return { ...task, fromMs, toMs: end?.atMs ?? Infinity, hasDied };
 }
 
 function checkKnown(queues: QueueMachine, queue: string, task: number): void {
@@ -133,7 +136,7 @@ function checkGroups(
 }
 
 function checkFairGroups(
-  { settings, waits, revives }: TaskPlan,
+  { settings, waits }: TaskPlan,
   limit: number,
   deliveries: readonly Delivery[],
 ): void {
@@ -145,7 +148,8 @@ function checkFairGroups(
     if (earlier.filter(({ toMs }) => toMs > one.fromMs).length >= limit)
       throw new SimulationError(`group: ${name} is handed out beyond the limit of ${limit}`);
     const before = earlier.at(-1);
-    if (before === undefined || waits || revives) continue;
+    // A revived task may find that its group has no turn, and then has its old position.
+    if (before === undefined || waits || one.hasDied) continue;
     const passed = singles.find(({ task, lease }) => task < before.lease && lease > one.lease);
     if (passed !== undefined)
       throw new SimulationError(
