@@ -48,3 +48,17 @@ test("a client keeps only the queues in use, whose tasks still get their notices
     await each.cancel(must(tasks[at]).task);
   await until(() => tasks.every(({ signal }) => signal.aborted));
 });
+
+test("a jump of log time ends the leases that it has passed, before their next check", async (t) => {
+  const node = await TestNode.start();
+  const clock = new SystemClock();
+  const channel = new LocalChannel(node.node, clock, () => node.stop());
+  const jumps = t.mock.method(channel, "onTimeJump");
+  await using db = new Truba(channel, { clock, random: new SystemRandom() });
+  await db.queue("default").push("a");
+  const task = must(await db.queue("default").pop({ lease: "1h" }));
+  t.mock.method(channel, "serverNowMs", () => task.leaseEndsAt.getTime());
+  for (const { arguments: given } of jumps.mock.calls) given[0]();
+  await Promise.resolve();
+  assert.ok(task.signal.aborted);
+});

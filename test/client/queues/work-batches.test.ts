@@ -14,8 +14,9 @@ import {
   json,
   open,
 } from "../../../src/index.ts";
-import { pluck } from "../../support/checks.ts";
-import { noTasks } from "../ways.ts";
+import { pluck, until } from "../../support/checks.ts";
+import { TestNode } from "../test-node.ts";
+import { clientOf, noTasks } from "../ways.ts";
 
 const schema = json<number>();
 const numbers = (count: number) => Array.from({ length: count }, (_, at) => at);
@@ -210,7 +211,10 @@ suite("Q103: the end of a call", () => {
   test("the signal of a call aborts only once all its tasks are cancelled", async () => {
     await using world = await openWorld();
     let signal: AbortSignal | undefined;
-    world.work({ size: 2 }, (_, context) => ((signal = context.signal), world.sleep(9_000)));
+    const worker = world.work(
+      { size: 2 },
+      (_, context) => ((signal = context.signal), world.sleep(9_000)),
+    );
     const aborted = [];
     for (const { task } of await world.queue.pushMany(numbers(2))) {
       await world.clock.advance(10);
@@ -219,6 +223,7 @@ suite("Q103: the end of a call", () => {
       aborted.push(signal?.aborted);
     }
     assert.deepEqual(aborted, [false, true]);
+    assert.equal(worker.inHand, 2, "the tasks count until their call has ended");
   });
 
   test("a stop with a timeout returns the tasks of a hung call and of a waiting one", async () => {
@@ -242,6 +247,44 @@ suite("Q103: the end of a call", () => {
       await world.clock.advance("1s");
       assert.deepEqual(pluck(world.calls, "length"), sizes);
     }
+  });
+
+  test("Q68: tasks that keep losing their worker run alone, without the wait", async () => {
+    await using world = await openWorld();
+    await world.queue.pushMany(numbers(2));
+    for (let i = 0; i < 3; i++) {
+      await world.queue.popMany(2, { lease: "1s" });
+      await world.clock.advance("2s");
+    }
+    const sizes: number[] = [];
+    world.work({ wait: "1h" }, async () => {
+      await world.sleep(1_000);
+      sizes.push(world.calls.length);
+    });
+    await world.clock.advance("10s");
+    assert.deepEqual(
+      [world.calls, sizes],
+      [
+        [[0], [1]],
+        [1, 2],
+      ],
+    );
+  });
+
+  test("below feature level 4, every retry runs alone", async (t) => {
+    const node = await TestNode.start({ maxLevel: 3 });
+    t.after(() => node.stop());
+    await using db = await clientOf(node, "over RESP");
+    const rows = db.queue("rows");
+    await rows.create();
+    await rows.pushMany(["a", "b"]);
+    const sizes: number[] = [];
+    const options = { size: 2, wait: "1h", backoff: { first: 1 }, onError() {} } as const;
+    await using _worker = rows.workBatches(options, ({ length }) => {
+      if (sizes.push(length) === 1) throw new Error("down");
+    });
+    await until(() => sizes.length === 3);
+    assert.deepEqual(sizes, [2, 1, 1]);
   });
 
   test("without a result schema, the returned value does not matter", async () => {
