@@ -394,14 +394,23 @@ export class Queue<In, Out = In, Result = unknown, ResultInput = unknown> {
    *   await Promise.all(tasks.map((task) => send(task.value)));
    * });
    */
-  workBatches(handler: BatchHandler<Out, ResultInput>): Worker<Out>;
-  workBatches(options: BatchOptions<Out>, handler: BatchHandler<Out, ResultInput>): Worker<Out>;
-  workBatches<Handler extends BatchHandler<Out, ResultInput>>(
+  workBatches<Wanted = ResultInput>(
+    // With `ResultInput` itself here, a queue would no longer fit a type that leaves it out.
+    this: Queue<In, Out, Result, Wanted>,
+    handler: BatchHandler<Out, Wanted>,
+  ): Worker<Out>;
+  workBatches<Wanted = ResultInput>(
+    this: Queue<In, Out, Result, Wanted>,
+    options: BatchOptions<Out>,
+    handler: BatchHandler<Out, Wanted>,
+  ): Worker<Out>;
+  workBatches<Wanted, Handler extends BatchHandler<Out, Wanted>>(
+    this: Queue<In, Out, Result, Wanted>,
     ...given: [Handler] | [BatchOptions<Out>, Handler]
   ): Worker<Out> {
     const [options, handler] = handlerGiven<BatchOptions<Out>, Handler>(given, "workBatches");
     const { size, wait, ...common } = optionsOf(options, batchNames, "workBatches");
-    return new Worker(this.#parts, common, batchPlan<Out, ResultInput>({ size, wait }, handler));
+    return new Worker(this.#parts, common, batchPlan<Out, Wanted>({ size, wait }, handler));
   }
 
   /**

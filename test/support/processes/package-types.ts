@@ -138,6 +138,8 @@ const wrongResults = [
   `letters.work((task: truba.Task<Email>) => task.value)`,
   `letters.work((task) => task.ack({ result: 5 }))`,
   `lengths.work(() => 5)`,
+  `lengths.workBatches(async (tasks) => tasks.map(() => 5))`,
+  `lengths.workBatches(async () => "only one")`,
   `states.work(async () => "lost")`,
   `db.queue("q", { result }).work(() => 5)`,
   `await letter.ack({ result: { state: "sent", hops: [1] } })`,
@@ -161,6 +163,11 @@ numbers.work({ onError(_, task?: truba.Task<Email>) {} }, handler);
 ${withInAndOut.map((name) => `true satisfies Same<truba.${name}<Email>, truba.${name}<Email, Email>>;`).join("\n")}
 
 ${wrongResults.map((line) => `// @ts-expect-error a wrong result\n${line};`).join("\n")}
+
+emails.workBatches(async (tasks) => ({ rowCount: tasks.length }));
+lengths.workBatches({ size: 9 }, async (tasks) => tasks.map(({ value }) => value.to));
+letters.workBatches(async (tasks) => tasks.map((): Receipt => ({ state: "sent" })));
+letters.workBatches(async (tasks, { fail }) => tasks.forEach((task) => fail(task, "no")));
 
 const schema = truba.json<Email>();
 typeOf(db.queue("q", { schema, result, lease: "1m" })).is<typeof letters>(true);
