@@ -14,6 +14,7 @@ import { type Logger, unfailingLogger } from "../base/logger.ts";
 import type { ProcessHold } from "../base/time/process-hold.ts";
 import { type Random, randomUuid } from "../base/random.ts";
 import type { Accepted } from "../protocol/documents.ts";
+import { slotOfName } from "../slots/slots.ts";
 import { reasonOf } from "../protocol/reason.ts";
 import type { QueueSettings } from "../protocol/results/queue-results.ts";
 import type { AnyRequest, RequestOf, ResponseOf, Verb } from "../protocol/verbs/requests.ts";
@@ -172,8 +173,11 @@ export class Caller {
     sendBatch: (batch) =>
       this.#send("queue.pushbatch", batch, { writesCount: batch.payloads.length }),
   });
-  /** The queues to which this client has pushed a key in an SQL transaction. */
-  readonly #keyedInInbox = new Set<string>();
+  /**
+   * The slots of the queues to which this client has pushed a key in an SQL transaction. Names would
+   * pile up, and a shared slot costs only one more read.
+   */
+  readonly #keyedInInbox = new Set<number>();
   readonly #ids: RequestIds;
   readonly #writeIds: WriteIds;
   readonly #backoff: Backoff;
@@ -400,7 +404,7 @@ export class Caller {
     const id = randomUuid(this.random);
     await this.channel.insert({ tx, rows: [{ asked, id }] });
     if (asked.verb === "queue.push" && asked.request.key !== undefined)
-      this.#keyedInInbox.add(asked.request.queue);
+      this.#keyedInInbox.add(slotOfName(asked.request.queue));
     return { inboxId: id };
   }
 
@@ -417,7 +421,8 @@ export class Caller {
       id: randomUuid(this.random),
     }));
     await this.channel.insert({ tx, rows });
-    for (const { queue, key } of requests) if (key !== undefined) this.#keyedInInbox.add(queue);
+    for (const { queue, key } of requests)
+      if (key !== undefined) this.#keyedInInbox.add(slotOfName(queue));
     return rows.map(({ id }) => ({ inboxId: id }));
   }
 
@@ -428,7 +433,7 @@ export class Caller {
     limited: WriteOptions,
   ): Promise<ResponseOf<V>> {
     const { queue, key } = request;
-    if (key === undefined || !this.#keyedInInbox.has(queue))
+    if (key === undefined || !this.#keyedInInbox.has(slotOfName(queue)))
       return this.call(verb, request, limited);
     const send = async (_: unknown, turn: TurnOptions): Promise<ResponseOf<V>> => {
       await this.call("queue.task", { queue, key }, { signal: limited.signal }).catch(
