@@ -53,7 +53,7 @@ export class WorkWatch {
     if (pinning.size > 0)
       warnings.set(
         "pinning",
-        `memory or disk is full, and the done tasks that keepDone keeps in ${listed(pinning)} do not expire; tasks that would add to them may wait. Add capacity, or drop them and free their keys with "truba queue purge NAME --state done", and give keepDone (or removeOnComplete) a lower count`,
+        `memory or disk is full, and the done tasks that keepDone keeps in ${listed(pinning)} stay until their rules remove them; tasks that would add to them may wait. Add capacity, or drop them and free their keys with "truba queue purge NAME --state done", and give keepDone (or removeOnComplete) a lower count or a shorter time`,
       );
     if (finishing.size > 0)
       warnings.set(

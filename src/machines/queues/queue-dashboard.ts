@@ -60,14 +60,14 @@ export class QueueDashboard {
     return this.#namesOf((queue) => queue.count(leased) > 0);
   }
 
-  /** While new data is refused: the queues with done tasks that never expire. */
+  /** While new data is refused: the queues with done tasks that `keepDone` keeps. */
   get pinning(): string[] {
     const { context, events } = this.#tables;
     if (!context.pressure.has("refusesData")) return [];
     return this.#namesOf(({ number }) => events.pinnedCountOf(number) > 0);
   }
 
-  /** The done tasks that never expire, and the unfinished or dead ones. */
+  /** The done tasks that `keepDone` keeps, and the unfinished or dead ones. */
   get taskCounts(): { pinned: number; others: number } {
     const counts = { pinned: 0, others: 0 };
     for (const queue of this.#tables.all) {

@@ -264,7 +264,7 @@ export class QueueTables {
 
   /**
    * What the ack of a task would keep, and how many kept events count against it on a full node.
-   * Pinned ones never expire, so they count only against a task that adds to them (Q78).
+   * Pinned ones may stay for ever, so they count only against a task that adds to them (Q78).
    */
   keepingOf({ number, rules }: QueueState, task: number) {
     const rule = keepRuleIn(this.overridesOf(task), "done");

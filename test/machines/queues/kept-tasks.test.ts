@@ -285,6 +285,20 @@ suite("kept tasks", () => {
       assert.equal(world.stats(queue).done, 1);
     });
 
+  test("Q78: on a full node, a queue goes on once the times of its kept tasks have passed", () => {
+    const world = new World({});
+    const rule = { keepDoneForMs: keepMs };
+    world.runMany("done", limits.keptEventsWhenFullCount, rule);
+    world.push({ queue, ...rule });
+    write(world.replica.writer, pressureOperation(fullPressure | pressureFlags.refusesResults));
+    world.replica.commit(world.now);
+    assert.equal(world.queues.readyCount(queue), 0);
+    const woken: string[] = [];
+    world.queues.onReady = (name) => woken.push(name);
+    world.advance(keepMs);
+    assert.deepEqual([woken.includes(queue), world.queues.readyCount(queue)], [true, 1]);
+  });
+
   test("Q80: a key names its newest done task, also if another has ended since", () => {
     const world = new World();
     const [older] = (["done", "done", "dead"] as const).map((end) => world.run(end, "a"));

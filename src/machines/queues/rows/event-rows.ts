@@ -155,7 +155,7 @@ export class EventRows implements RowsOfQueues {
     return this.#byQueue.get(queue)?.count ?? 0;
   }
 
-  /** How many of them never expire. */
+  /** How many of them last until their task is removed. */
   pinnedCountOf(queue: number): number {
     return this.#byQueue.get(queue)?.pinnedCount ?? 0;
   }
