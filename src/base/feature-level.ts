@@ -172,6 +172,8 @@ export const featureLevels = {
   batchedGroups: 5,
   /** A task's `keepDone.for` or `keepDead.for` removes that task, and no other. */
   ownKeepTimes: 5,
+  /** `queue.update`. */
+  taskUpdates: 5,
   /** `queue.retry`. */
   retryAll: 5,
   /** Searches by health, and the running tasks. Depends on the versions of the nodes. */

@@ -61,6 +61,7 @@ function featuresOf({ verb, request }: AnyRequest): [Feature, string][] {
   if (verb === "queue.purge" && request.state === "done")
     used.push(["purgeDone", "a purge of done tasks needs"]);
   if (verb === "queue.retry") used.push(["retryAll", "retrying all tasks needs"]);
+  if (verb === "queue.update") used.push(["taskUpdates", "updating a task needs"]);
   if (verb === "queue.deaths") used.push(["taskDeaths", "onDead needs"]);
   if (verb === "queue.alter" && request.implementation !== undefined)
     used.push(["gainedPriorities", "adding priorities needs"]);

@@ -85,7 +85,7 @@ export type {
 export type { OpenTelemetry } from "./traced-caller.ts";
 export type { ResultOptions } from "./queues/task-ends.ts";
 export type { TaskResult } from "./queues/task-result.ts";
-export type { AckOptions, NackOptions, ResultHandler, Task } from "./queues/task.ts";
+export type { AckOptions, TaskUpdate, NackOptions, ResultHandler, Task } from "./queues/task.ts";
 export type { ScheduleOptions, Schedules, SeenSchedule } from "./schedules.ts";
 export { Truba, type TrubaOptions } from "./truba.ts";
 export type { ReadableValue, ValueCodec } from "./values.ts";

@@ -37,8 +37,9 @@ export function documentTarget(name: string): Target {
  */
 export function targetsOf({ verb, request }: AnyRequest, isNarrow = false): readonly Target[] {
   if (!isOrdered(verb)) return noTargets;
-  // A report is retried for as long as its lease lasts, which other writes must not wait for.
-  if (verb === "queue.progress") return [`task ${request.task} of ${request.queue}`];
+  // These are retried for as long as the lease lasts, which other writes must not wait for.
+  if (verb === "queue.progress" || verb === "queue.update")
+    return [`task ${request.task} of ${request.queue}`];
   if ("document" in request) return [documentTarget(request.document)];
   const { partition } = verbs[verb].traits;
   const key = keyIn(request, partition);

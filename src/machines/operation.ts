@@ -137,6 +137,7 @@ export const operationCodes = {
   workflowForget: define(187, "workflow.forget"),
   queuePushBatch: define(188, "queue.pushbatch"),
   queueRetry: define(189, "queue.retry"),
+  queueUpdate: define(190, "queue.update"),
 } as const;
 
 /** The codes of one machine. Their names begin with its noun. */

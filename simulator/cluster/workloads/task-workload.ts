@@ -58,6 +58,7 @@ export class TaskWorkload implements MachineWorkload {
     const played = must(this.#queues[partition]);
     const step = stepOf(played, random);
     if (step.verb === "queue.retry" && !accept(this.#nodes(), "retryAll")) return [];
+    if (step.verb === "queue.update" && !accept(this.#nodes(), "taskUpdates")) return [];
     const isFair = played.plan.settings.groupConcurrency !== undefined;
     if (isFair && !accept(this.#nodes(), "batchedGroups")) return [];
     const requestId = step.verb === "queue.pop" ? undefined : this.#book.requestId(random);
@@ -99,6 +100,11 @@ function stepOf(
   if (!isCreated) return { verb: "queue.create", request: { ...plan.settings, ifAbsent: true } };
   const next = planned.shift();
   if (next !== undefined) return next;
+  if (held.length > 0 && chance(random, 0.1))
+    return {
+      verb: "queue.update",
+      request: { queue, ...pick(random, held), payload: Buffer.of(2) },
+    };
   if (held.length > 0 && chance(random, 0.6)) {
     const leases = held.splice(randomBelow(random, held.length), 1);
     const result = Buffer.from(String(leases[0]?.lease));

@@ -111,6 +111,7 @@ const outcomes: Outcomes = {
   "queue.nack": settled("Released"),
   "queue.extend": settled("Extended the lease of"),
   "queue.progress": settled("Set the progress of"),
+  "queue.update": (_, given) => `Updated ${task(given)}.`,
   "queue.cancel": ({ cancelled }, given) =>
     found(cancelled, "Cancelled", [given["state"], task(given)].join(" ").trim()),
   "queue.move": (_, given) => `Moved ${task(given)}.`,

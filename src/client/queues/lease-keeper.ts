@@ -11,7 +11,11 @@ import { limits } from "../../base/limits.ts";
 import { PlacedSet } from "../../base/placed-set.ts";
 import type { Notice } from "../../protocol/notice.ts";
 import { reasonOf, unsettledTask, unstoredResult } from "../../protocol/reason.ts";
-import { type DeliveredTask, unstartedFields } from "../../protocol/verbs/requests.ts";
+import {
+  type DeliveredTask,
+  type RequestOf,
+  unstartedFields,
+} from "../../protocol/verbs/requests.ts";
 import { type Caller, isDiskFull, isNodeFull, isUnstorable } from "../caller.ts";
 import type { Loss, SendReclaim } from "../../protocol/channel.ts";
 import { SchemaWatch } from "../definition-hints.ts";
@@ -240,6 +244,21 @@ export class LeaseKeeper {
       // A report is not worth failing the work for.
       if (isNodeFull(error)) return;
       if (hasCode(error, "LEASELOST")) this.lose(held, error);
+      throw error;
+    }
+  }
+
+  /** Rejects with TrubaError LEASELOST if the task is not held. */
+  async update(
+    held: HeldTask,
+    changes: Pick<RequestOf<"queue.update">, "payload" | "metadata">,
+  ): Promise<void> {
+    this.#mustBeHeld(held);
+    const request = { queue: this.queue, ...leaseOf(held), ...changes };
+    try {
+      await this.caller.call("queue.update", request, { extraMs: held.extraRetryMs });
+    } catch (error) {
+      if (hasCode(error, "LEASELOST") && held.fate === "held") this.lose(held, error);
       throw error;
     }
   }

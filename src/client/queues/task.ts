@@ -37,6 +37,16 @@ const nackNames: NamesOf<NackOptions> = {
   uncounted: true,
 };
 
+/** What `update` replaces. */
+export interface TaskUpdate {
+  /** As in `push`: it must fit the queue's schema. */
+  readonly value?: unknown;
+  /** Any text of up to 2 KiB. */
+  readonly metadata?: string;
+}
+
+const updateNames: NamesOf<TaskUpdate> = { value: "nullable", metadata: true };
+
 /** Options of `ack`. */
 export interface AckOptions<Result = unknown> {
   /** Kept for `queue.result`. Must fit the `result` schema; without one: bytes, text or JSON. */
@@ -89,18 +99,18 @@ export class Task<Out, ResultInput = unknown> implements AsyncDisposable {
   readonly #held: HeldTask;
   readonly #keeper: LeaseKeeper;
   readonly #decoded: Out | TrubaError;
-  readonly #results: TaskCodecs<Out>["results"];
+  readonly #codecs: TaskCodecs<unknown>;
 
   constructor(
     held: HeldTask,
     keeper: LeaseKeeper,
     decoded: Out | TrubaError,
-    results?: TaskCodecs<Out>["results"],
+    codecs: TaskCodecs<unknown> = { values: rawValues },
   ) {
     this.#held = held;
     this.#keeper = keeper;
     this.#decoded = decoded;
-    this.#results = results;
+    this.#codecs = codecs;
   }
 
   /** Internal, for atomic groups. */
@@ -112,7 +122,7 @@ export class Task<Out, ResultInput = unknown> implements AsyncDisposable {
 
   /** For workers and atomic groups. Rejects with TrubaError BADVALUE or TOOLARGE. */
   static async encodeResult(task: Task<unknown>, result: unknown): Promise<Uint8Array> {
-    const codec: ValueCodec<unknown, unknown> = task.#results ?? rawValues;
+    const codec: ValueCodec<unknown, unknown> = task.#codecs.results ?? rawValues;
     try {
       const bytes = await codec.encode(result, undefined, true);
       if (bytes.length <= limits.valueMaxBytes) return bytes;
@@ -277,6 +287,17 @@ export class Task<Out, ResultInput = unknown> implements AsyncDisposable {
   }
 
   /**
+   * Stores a `TaskUpdate` for later deliveries and for lists; this object keeps its own value. Await
+   * it before you settle the task. Rejects as {@link ack}. Needs feature level 5.
+   * @example await task.update({ value: { ...task.value, to: "bob" } });
+   */
+  async update(changes: TaskUpdate): Promise<void> {
+    const { value, metadata } = optionsOf(changes, updateNames, "update");
+    const encoded = value === undefined ? undefined : this.#codecs.values.encode(value as never);
+    await this.#keeper.update(this.#held, present({ payload: await encoded, metadata }));
+  }
+
+  /**
    * Restarts the lease, by default with its original length. Rejects as {@link ack}.
    * @example await task.extend("5m");
    */
@@ -315,20 +336,21 @@ export function nackFields(
 export function taskOf<Out>(
   held: HeldTask,
   keeper: LeaseKeeper,
-  { values, results }: TaskCodecs<Out>,
+  codecs: TaskCodecs<Out>,
 ): Task<Out> | Promise<Task<Out>> {
+  const { values } = codecs;
   try {
     const decoded =
       values === rawValues
         ? values.decode(keeper.fieldWatch.bytesOf(held.payload))
         : keeper.schemaWatch.decode(values, held.payload);
-    if (!(decoded instanceof Promise)) return new Task(held, keeper, decoded, results);
+    if (!(decoded instanceof Promise)) return new Task(held, keeper, decoded, codecs);
     return decoded.then(
-      (value) => new Task(held, keeper, value, results),
-      (error: unknown) => new Task<Out>(held, keeper, badValue(error), results),
+      (value) => new Task(held, keeper, value, codecs),
+      (error: unknown) => new Task<Out>(held, keeper, badValue(error), codecs),
     );
   } catch (error) {
-    return new Task<Out>(held, keeper, badValue(error), results);
+    return new Task<Out>(held, keeper, badValue(error), codecs);
   }
 }
 

@@ -31,6 +31,7 @@ import {
   nackStack,
   nackTraits,
 } from "./operations/settle.ts";
+import { updatesMetadata, updatesPayload } from "./operations/update.ts";
 
 export type QueueVerb = VerbOf<"queue">;
 
@@ -54,6 +55,7 @@ const builders: Builders<Exclude<QueueVerb, VerbOf<"queue", "read">>> = {
     onLeases(request, operationCodes.queueReclaim, (writer) => writeOwner(writer, owner)),
   "queue.check": (request) => onLeases(request, operationCodes.queueCheck),
   "queue.progress": progressOperation,
+  "queue.update": updateOperation,
   "queue.cancel": cancelOperation,
   "queue.move": moveOperation,
   "queue.purge": (request) => purgeOperation(request, 0),
@@ -362,6 +364,20 @@ function progressOperation(request: RequestOf<"queue.progress">): Operation {
   return onLeases({ queue, leases: [{ task, lease }] }, operationCodes.queueProgress, (writer) =>
     writeDetail(writer, progress),
   );
+}
+
+function updateOperation(request: RequestOf<"queue.update">): Operation {
+  const { queue, task, lease, payload, metadata } = request;
+  const flags =
+    (metadata === undefined ? 0 : updatesMetadata) | (payload === undefined ? 0 : updatesPayload);
+  if (flags === 0) throw new TrubaError("BADVALUE", "an update needs a payload or metadata");
+  return named(queue, operationCodes.queueUpdate, (writer) => {
+    writer.f64(task);
+    writer.f64(lease);
+    writer.u8(flags);
+    if (metadata !== undefined) writeDetail(writer, Buffer.from(metadata));
+    if (payload !== undefined) writeDetail(writer, asBuffer(payload));
+  });
 }
 
 function unstartedOperation(request: RequestOf<"queue.nack">): Operation {

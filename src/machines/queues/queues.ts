@@ -39,6 +39,7 @@ import { type QueueTotals, QueueTables } from "./queue-tables.ts";
 import { reviveFoundTasks, reviveTasks } from "./operations/revive.ts";
 import { checkForRun, giveUpTask, pushForRun, stopForRun } from "./operations/run-tasks.ts";
 import { failDamagedTask, settleTasks } from "./operations/settle.ts";
+import { updateTask } from "./operations/update.ts";
 import { dropTasksOfDeletedQueues, purgeDone, purgeTasks } from "./operations/sweep.ts";
 import { expireTasks, nextExpiry } from "./operations/task-expiry.ts";
 import { type DroppedTask, droppedTask } from "./dropped-task.ts";
@@ -233,6 +234,8 @@ export class QueueMachine implements TimedMachine, Holder {
       case operationCodes.queueResults:
       case operationCodes.queueProgress:
         return settleTasks(tables, operation, moment);
+      case operationCodes.queueUpdate:
+        return updateTask(tables, operation, moment);
       case operationCodes.queuePushForRun:
         return pushForRun(tables, operation, moment);
       case operationCodes.queueCheckForRun:

@@ -22,7 +22,7 @@ export interface ModelTask {
   priority: bigint;
   readonly pushedAtMs: number;
   expiresAtMs: number;
-  readonly payload: string;
+  payload: string;
   readonly key: string | undefined;
   /** Only in queues with `groupConcurrency`. */
   readonly group: string | undefined;
@@ -30,6 +30,7 @@ export interface ModelTask {
   waitsFor?: number | undefined;
   state: TaskState;
   readonly name: string | undefined;
+  metadata?: string | undefined;
   readonly maxDeliveries: number | undefined;
   readonly keepDone: ModelRule;
   readonly keepDead: ModelRule;

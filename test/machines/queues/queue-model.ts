@@ -210,6 +210,8 @@ export class QueueModel {
         return this.#settle(asked);
       case "queue.ackmany":
         return this.#settle({ verb: "queue.ack", request: asked.request });
+      case "queue.update":
+        return this.#update(asked.request);
       case "queue.purge":
         return this.#purge(asked.request);
       case "queue.revive":
@@ -400,6 +402,7 @@ export class QueueModel {
           group: task.group,
           key: task.key,
           name: task.name,
+          metadata: task.metadata,
           maxDeliveries: ownLimitOf(task),
         }),
         ...(this.isUpgraded && task.expiresAtMs > 0 && { expiresAtMs: task.expiresAtMs }),
@@ -436,6 +439,21 @@ export class QueueModel {
     if (leases.length === 1 && lost.length === 1) return error("LEASELOST");
     const leaseEndsAtMs = asked.verb === "queue.extend" && queue !== undefined ? end : 0;
     return { kind: "settled", settled: leases.length - lost.length, lost, leaseEndsAtMs };
+  }
+
+  #update({ queue: name, payload, metadata, ...lease }: RequestOf<"queue.update">): Outcome {
+    const queue = this.#named(name);
+    if (queue === undefined) return error("NOQUEUE");
+    const task = this.#held(queue, lease);
+    if (task === undefined) return error("LEASELOST");
+    if ((payload?.length ?? 0) > (queue.settings.maxPayloadBytes ?? Infinity))
+      return error("PAYLOADTOOLARGE");
+    for (const view of [task, task.origin ?? {}])
+      Object.assign(
+        view,
+        present({ payload: payload && Buffer.from(payload).toString(), metadata }),
+      );
+    return changed(true);
   }
 
   #held(queue: ModelQueue | undefined, { task, lease }: Lease): ModelTask | undefined {

@@ -75,6 +75,7 @@ function compareReads(replica: QueueReplica, model: QueueModel): void {
             group: task.group,
             key: task.key,
             name: task.name,
+            metadata: task.metadata,
             maxDeliveries: ownLimitOf(task),
             ...keepFieldsOf(task),
             losses: task.losses || undefined,

@@ -123,6 +123,8 @@ export class WorkerCallers {
       const { number, lease } = draws.pick(leased);
       const request = { queue, leases: [{ task: number, lease }] };
       const delayMs = draws.pick([0, 500]);
+      if (draws.oneIn(5))
+        return ask("queue.update", { queue, task: number, lease, payload: Buffer.from("u") });
       return draws.oneIn(2)
         ? ask("queue.ack", request)
         : ask("queue.nack", { ...request, delayMs });
@@ -241,6 +243,8 @@ export class WorkerCallers {
       ask("queue.nack", { ...request, dead: true }),
       ask("queue.nack", { ...request, unstarted: true }),
       ask("queue.extend", { ...request, begin: true }),
+      ask("queue.update", { queue, task, lease, metadata: "m" }),
+      ask("queue.update", { queue, task, lease, payload: Buffer.from(`u${++this.#pushed}`) }),
     ]);
   }
 

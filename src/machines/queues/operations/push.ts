@@ -251,13 +251,20 @@ export function pushError(
   payloadBytes: number,
   count: number,
 ): ErrorOutcome | undefined {
+  return (
+    payloadError(queue, payloadBytes) ??
+    priorityError(queue, priority) ??
+    fullError(queue, group, count)
+  );
+}
+
+export function payloadError(queue: QueueState, payloadBytes: number): ErrorOutcome | undefined {
   const maxPayloadBytes = payloadLimit(queue);
-  if (payloadBytes > maxPayloadBytes)
-    return errorOutcome(
-      "PAYLOADTOOLARGE",
-      `payload is ${payloadBytes} bytes; queue "${queue.name}" allows ${maxPayloadBytes}`,
-    );
-  return priorityError(queue, priority) ?? fullError(queue, group, count);
+  if (payloadBytes <= maxPayloadBytes) return undefined;
+  return errorOutcome(
+    "PAYLOADTOOLARGE",
+    `payload is ${payloadBytes} bytes; queue "${queue.name}" allows ${maxPayloadBytes}`,
+  );
 }
 
 function payloadLimit({ rules }: QueueState): number {

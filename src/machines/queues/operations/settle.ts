@@ -106,9 +106,13 @@ export function settleTasks(
       (stopping ??= []).push(number);
   }
   if (count === 1 && lost.length === 1)
-    return errorOutcome("LEASELOST", `the lease of task ${must(lost[0])} does not hold`);
+    return errorOutcome("LEASELOST", leaseLostText(must(lost[0])));
   const outcome = { kind: "settled", settled: count - lost.length, lost, leaseEndsAtMs } as const;
   return stopping === undefined ? outcome : { ...outcome, stopping };
+}
+
+export function leaseLostText(task: number): string {
+  return `the lease of task ${task} does not hold`;
 }
 
 export function readSettleHeader(operation: OperationReader): SettleHeader {
@@ -160,7 +164,7 @@ function readNack(operation: OperationReader): Nack {
 }
 
 /** Returns the task's delivery row if the task is currently held under this lease, otherwise 0. */
-function heldDelivery({ deliveries }: QueueTables, number: number, lease: number): number {
+export function heldDelivery({ deliveries }: QueueTables, number: number, lease: number): number {
   const delivery = deliveries.find(number);
   if (delivery === 0 || deliveries.stateAt(delivery) !== leased) return 0;
   if (deliveries.leaseAt(delivery) !== lease) return 0;

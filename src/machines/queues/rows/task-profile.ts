@@ -67,6 +67,12 @@ export function encodeProfile(profile: Profile): Buffer | undefined {
   return bytes;
 }
 
+/** A copy of a profile with other metadata. */
+export function withMetadata(profile: Buffer | undefined, metadata: string): Buffer | undefined {
+  const others = { ...keepFieldsOf(profile), ...present({ maxLosses: maxLossesIn(profile) }) };
+  return encodeProfile({ ...(profile && profileOf(profile)), ...others, metadata });
+}
+
 /** The name and the metadata, which also a dead letter keeps. */
 export function descriptionOf(bytes: Buffer): Fields {
   const fields: Fields = {};

@@ -47,6 +47,7 @@ export function queueRoutes(requests: Requests): readonly Route[] {
     route("queue.cancel", `POST ${path}/cancel`),
     route("queue.move", `POST ${path}/move`),
     route("queue.progress", `POST ${path}/progress`),
+    route("queue.update", `POST ${path}/update`),
     route("queue.events", `GET ${path}/events`),
     route("queue.pop", `POST ${path}/pop`, "Lease tasks from a queue", {
       description:
