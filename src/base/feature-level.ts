@@ -172,6 +172,8 @@ export const featureLevels = {
   batchedGroups: 5,
   /** A task's `keepDone.for` or `keepDead.for` removes that task, and no other. */
   ownKeepTimes: 5,
+  /** The option `aligned` of a schedule. */
+  alignedIntervals: 5,
   /** `queue.update`. */
   taskUpdates: 5,
   /** `queue.retry`. */

@@ -32,6 +32,8 @@ export interface ScheduleOptions extends WriteOptions {
   readonly fixedTimes?: boolean;
   /** An interval of at least 1 s. The first due time is one interval after the creation. */
   readonly every?: Duration;
+  /** Makes the due times of `every` its multiples since 1970. Needs feature level 5. */
+  readonly aligned?: boolean;
   /** A single due time: a date, RFC 3339, or milliseconds since 1970. */
   readonly at?: Date | string | number;
   /** Which missed due times fire: none, the latest one (default), or all. */
@@ -74,6 +76,7 @@ const createNames: NamesOf<ScheduleOptions> = {
   cron: true,
   timeZone: true,
   every: true,
+  aligned: true,
   at: true,
   overlap: true,
   fixedTimes: true,

@@ -41,6 +41,27 @@ suite("schedules", () => {
     await world.clock.advance(2_000);
   };
 
+  test("an aligned interval fires at its multiples, also if it is deleted and created", async () => {
+    const timing = { everyMs: 45 * minute, aligned: true };
+    await create({ everyMs: timing.everyMs });
+    for (let deploy = 0; deploy < 5; deploy++) {
+      await sleep(20 * minute);
+      if (deploy > 0) await call("schedule.delete", named);
+      await create(timing);
+    }
+    assert.equal(await fired(), "00:45 01:30");
+    assert.equal((await call("schedule.get", named)).aligned, true);
+    for (const wrong of [{ cron: "@daily" }, { ...timing, immediately: true }])
+      await assert.rejects(create({ ...wrong, aligned: true }), /aligned applies only to every/);
+  });
+
+  test("aligning an interval changes its timing", async () => {
+    await sleep(10 * minute);
+    for (const aligned of [false, true]) await create({ everyMs: hour, aligned });
+    await sleep(hour);
+    assert.equal(await fired(), "01:00");
+  });
+
   test("a schedule fires at the exact millisecond of each due time, not before", async () => {
     await create({ cron: "* * * * *" });
     assert.equal((await call("schedule.get", named)).nextAtMs, world.clock.wallMs() + minute);

@@ -45,7 +45,8 @@ export function EditSchedule({ info }: { info: ScheduleInfo }) {
         // Creating replaces the whole schedule, so the rest must be as it is now.
         const stored = await call("schedule.get", name);
         const fixedTimes = times.cron === undefined ? undefined : stored.fixedTimes;
-        const rest = { ...contentOf(stored), fixedTimes };
+        const aligned = times.everyMs === undefined ? undefined : stored.aligned;
+        const rest = { ...contentOf(stored), fixedTimes, aligned };
         const timeZone = times.cron && times.timeZone;
         await call("schedule.create", { ...name, ...rest, ...times, timeZone });
         return `Saved the schedule ${schedule}.`;

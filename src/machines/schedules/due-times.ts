@@ -53,7 +53,8 @@ function firstDueTime(schedule: Schedule, wallMs: number): number {
   if (atMs !== null) return atMs === lastAtMs ? finished : atMs;
   // If the wall clock was set back, both log time and the last firing may be ahead of it.
   const fromMs = Math.max(lastAtMs, Math.min(sinceMs, wallMs));
-  return everyMs === undefined ? after(patternOf(schedule), fromMs) : fromMs + everyMs;
+  if (everyMs === undefined) return after(patternOf(schedule), fromMs);
+  return fromMs + everyMs - (schedule.aligned ? fromMs % everyMs : 0);
 }
 
 function firing(schedule: Schedule, wallMs: number): Omit<ScheduleStep, "retryAtMs"> {

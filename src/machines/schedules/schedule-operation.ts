@@ -67,6 +67,7 @@ function levelOf(definition: Partial<Definition>): number | undefined {
     workflow !== undefined && "workflows",
     group !== undefined && (workflow === undefined ? "scheduleGroups" : "runGroups"),
     everyMs !== undefined && "scheduleIntervals",
+    definition.aligned !== undefined && "alignedIntervals",
     overlap !== undefined && "scheduleOverlap",
     fixedTimes !== undefined && "scheduleFixedTimes",
     (immediately ?? restart) !== undefined && "scheduleStarts",
@@ -174,15 +175,18 @@ function timingOf(
 
 function flagsOf(
   request: RequestOf<"schedule.create">,
-): Pick<Definition, "fixedTimes" | "immediately" | "restart"> {
-  const { fixedTimes = false, immediately = false, restart = false } = request;
+): Pick<Definition, "fixedTimes" | "aligned" | "immediately" | "restart"> {
+  const { fixedTimes = false, aligned = false, immediately = false, restart = false } = request;
   if (fixedTimes && request.cron === undefined) throwBadValue("fixedTimes applies only to cron");
+  if (aligned && (request.everyMs === undefined || immediately))
+    throwBadValue("aligned applies only to every, and not together with immediately");
   if ((immediately || restart) && request.atMs !== undefined)
     throwBadValue(
       `${immediately ? "immediately" : "restart"} applies only to cron and every; a schedule with at fires once`,
     );
   return {
     ...(fixedTimes && { fixedTimes }),
+    ...(aligned && { aligned }),
     ...(immediately && { immediately }),
     ...(restart && { restart }),
   };

@@ -30,7 +30,11 @@ export function readSchedules(asked: ScheduleRead, machine: ScheduleMachine): Re
     placeholder: found.placeholder,
     payload: Buffer.from(found.payload),
     ...profileIn(found),
-    ...present({ fixedTimes: found.fixedTimes, initialTask: found.initialTask }),
+    ...present({
+      fixedTimes: found.fixedTimes,
+      aligned: found.aligned,
+      initialTask: found.initialTask,
+    }),
   };
 }
 

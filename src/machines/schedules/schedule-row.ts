@@ -25,6 +25,8 @@ export interface Definition
   readonly fixedTimes?: true | undefined;
   readonly immediately?: true | undefined;
   readonly restart?: true | undefined;
+  /** Needs feature level 5. */
+  readonly aligned?: true | undefined;
   readonly placeholder: string | null;
   readonly payload: Buffer;
 }
@@ -83,6 +85,7 @@ const members: (keyof Schedule)[] = [
   "fixedTimes",
   "immediately",
   "restart",
+  "aligned",
   "initialTask",
   "lastWork",
   "skipped",

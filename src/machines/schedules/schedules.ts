@@ -285,6 +285,7 @@ function hasSameTiming(a: Definition, b: Definition): boolean {
     a.timeZone === b.timeZone &&
     a.atMs === b.atMs &&
     a.everyMs === b.everyMs &&
+    a.aligned === b.aligned &&
     a.fixedTimes === b.fixedTimes
   );
 }

@@ -51,6 +51,8 @@ export interface ScheduleFields extends ScheduleInfo, KeepRuleFields {
   readonly placeholder: string | null;
   /** Whether its local times fire once when daylight saving skips or repeats them. */
   readonly fixedTimes?: boolean;
+  /** Whether its due times are the multiples of its interval. */
+  readonly aligned?: boolean;
   /** The task that the last `create` pushed, or with `overlap: "coalesce"` left waiting. */
   readonly initialTask?: number;
   /** The name of its tasks. */

@@ -43,6 +43,9 @@ const overlap = choice(
 const fixedTimes = flag(
   "fire once for local times that daylight saving skips or repeats, unless the pattern matches every hour",
 );
+const aligned = flag(
+  "fire at the multiples of the interval since 1970, instead of counting from the creation",
+);
 const catchUp = choice(
   ["none", "one", "all"],
   "how many missed firings to make up for: none, one (default) or all",
@@ -136,6 +139,7 @@ export const scheduleVerbs = defineVerbs(common, {
       ...taskProfile,
       ...keepRules,
       maxLosses: maxLosses.featureOption("taskLosses", "MAXLOSSES"),
+      aligned: aligned.featureOption("alignedIntervals", "ALIGNED"),
     },
     response: { created: flag("false if an existing schedule was replaced") },
     errors: [...targetErrors, "TOOLARGE", "TOOMANY"],
@@ -155,6 +159,7 @@ export const scheduleVerbs = defineVerbs(common, {
       ...keepRules,
       maxLosses: maxLosses.optional(),
       fixedTimes: fixedTimes.optional(),
+      aligned: aligned.optional(),
       initialTask: count("task that the last create pushed, or left waiting").optional(),
     },
     errors: ["NOSCHEDULE"],
