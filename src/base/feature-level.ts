@@ -180,6 +180,8 @@ export const featureLevels = {
   retryAll: 5,
   /** Searches by health, and the running tasks. Depends on the versions of the nodes. */
   queueHealth: 5,
+  /** `offset` and `hasPriority` of a peek. Depends on the versions of the nodes. */
+  taskOffsets: 5,
   /** The dry run of a cancel. Depends on the versions of the nodes. */
   cancelDryRun: 5,
   /** An event stream marks its last item. Depends on the node's version, not on the cluster's level. */

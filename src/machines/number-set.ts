@@ -14,7 +14,10 @@ const arrayBytes = 112;
 export const numberSetBytes = 48;
 
 /** The part of a set that a search in either direction needs. */
-export type SortedNumbers = Pick<NumberSet, "size" | "nextAbove" | "previousBelow">;
+export type SortedNumbers = Pick<
+  NumberSet,
+  "size" | "nextAbove" | "previousBelow" | "countBetween"
+>;
 
 export class NumberSet {
   /** The only number in the set, or 0 if the set is empty or `#more` holds the numbers. */
@@ -121,6 +124,13 @@ export class NumberSet {
     if (more === undefined) return this.#only < before ? this.#only : 0;
     if (!Array.isArray(more)) return more.below(before);
     return more.findLast((number) => number < before) ?? 0;
+  }
+
+  /** Counts the numbers above `after`, up to `max`. */
+  countBetween(after: number, max: number): number {
+    const more = this.#more ?? [this.#only];
+    if (!Array.isArray(more)) return more.countBetween(after, max);
+    return more.filter((number) => number > after && number <= max).length;
   }
 
   /** Returns the lowest of the `count` highest numbers, or 0 if the set has fewer. */

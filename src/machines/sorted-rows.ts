@@ -134,6 +134,20 @@ export class SortedRows {
     return cellsCount / this.#width;
   }
 
+  /** For a single column of integers: counts those above `after`, up to `max`. */
+  countBetween(after: number, max: number): number {
+    if (this.#size === 0) return 0;
+    const last = this.#blockOf(max, 0, 0);
+    let index = this.#blockOf(after, 0, 0);
+    const cellsUpTo = (number: number): number => {
+      const block = must(this.#blocks[index]);
+      return this.#indexIn(block, number + 1, 0, 0) - block.from;
+    };
+    let count = -cellsUpTo(after);
+    for (; index < last; index++) count += lengthOf(must(this.#blocks[index]));
+    return count + cellsUpTo(max);
+  }
+
   /** Copies whole blocks, which is many times faster than adding each row. */
   copy(): SortedRows {
     const copy = new SortedRows(this.#width, this.#heap);

@@ -197,12 +197,18 @@ export interface PeekOptions<State = TaskState> extends CallLimits {
 export interface SearchOptions extends PeekOptions<TaskState | "done" | "any"> {
   /** Only tasks with this text in their name, payload, key, group, result or errors. Case matters. */
   readonly match?: string;
+  /** Lists by task number, and skips this many tasks without reading them. Not with `match`. */
+  readonly offset?: number;
+  /** Only the waiting tasks with a priority other than 0, or if false only the others. */
+  readonly hasPriority?: boolean;
   /** Truncates payloads and results, so that they may no longer fit their schema. */
   readonly previewBytes?: number;
 }
 
 export const peekNames: NamesOf<SearchOptions> = {
   match: true,
+  offset: true,
+  hasPriority: true,
   newest: true,
   previewBytes: true,
   count: true,

@@ -427,16 +427,22 @@ export class Queue<In, Out = In, Result = unknown, ResultInput = unknown> {
     const given = optionsOf(options, peekNames, "peek");
     const { count = limits.peekDefaultCount, state, match, newest, previewBytes } = given;
     const tasks: PeekedTask[] = [];
-    let rest = { count, ...present({ after: given.after }) };
+    const { after, offset, hasPriority } = given;
+    let rest = { count, ...present({ after, offset }) };
     for (;;) {
       const request = {
         queue: this.name,
         ...rest,
-        ...present({ state, match, newest, previewBytes }),
+        ...present({ state, match, newest, previewBytes, hasPriority }),
       };
       const page = await this.#caller.call("queue.peek", request, given);
       if (tasks.push(...page.tasks) >= count || page.next === undefined) break;
-      rest = { count: count - tasks.length, after: page.next };
+      // An offset of 0 keeps the order by number.
+      rest = {
+        count: count - tasks.length,
+        after: page.next,
+        ...(offset !== undefined && { offset: 0 }),
+      };
       // An embedded node answers without returning to the event loop.
       await nextTurn(this.#caller.clock);
     }

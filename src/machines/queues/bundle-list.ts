@@ -45,6 +45,17 @@ export class BundleList implements SortedNumbers {
     return head === Infinity ? Infinity : rows.numberAt(rows.find(head), 0);
   }
 
+  countBetween(after: number, max: number): number {
+    const rows = this.#rows;
+    let count = 0;
+    this.#heads.each(Math.max(0, this.#heads.previousBelow(after + 1) - 1), (head) => {
+      const bundle = rows.find(head);
+      count += rows.countBelow(bundle, max + 1) - rows.countBelow(bundle, after + 1);
+      return head < max;
+    });
+    return count;
+  }
+
   previousBelow(before: number): number {
     const rows = this.#rows;
     const bundle = this.bundleBelow(before);

@@ -2,15 +2,15 @@
  * Searches the tasks of a queue in order of their numbers. There is no index of their contents, so
  * one call does a bounded amount of work, and returns a cursor.
  */
+import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import { withoutFrames } from "../../protocol/stack.ts";
 import type { RequestOf } from "../../protocol/verbs/requests.ts";
 import type { Value } from "../../values/reference.ts";
-import type { SortedNumbers } from "../number-set.ts";
-import { taskStates } from "./rows/delivery-row.ts";
 import type { QueueTables } from "./queue-tables.ts";
 import type { QueueState } from "./queue.ts";
 import { nameIn } from "./rows/task-profile.ts";
+import { SearchedTasks } from "./searched-tasks.ts";
 
 type Search = RequestOf<"queue.peek">;
 
@@ -31,20 +31,27 @@ export function searchTasks(
   search: Search & { readonly count: number },
 ): FoundTasks {
   const { match, newest = false, count, state = match === undefined ? "waiting" : "any" } = search;
-  const sets = setsOf(tables, queue, state);
+  const { offset = 0, hasPriority } = search;
+  if (offset > 0 && match !== undefined)
+    throw new TrubaError("BADVALUE", "offset cannot be combined with match; use after instead");
+  if (hasPriority !== undefined && state !== "waiting")
+    throw new TrubaError("BADVALUE", `state is "${state}"; hasPriority needs the state "waiting"`);
+  const searched = new SearchedTasks(tables, queue, { ...search, state });
   const filter = match === undefined ? undefined : new TaskFilter(tables, queue, match);
   const numbers: number[] = [];
   const undecided = new Map<number, readonly Buffer[]>();
   let last = search.after || (newest ? Infinity : 0);
+  if (offset > 0 || hasPriority) last = searched.skip(last, newest, offset);
   let cost = 0;
   for (;;) {
-    const number = newest ? previousIn(sets, last) : nextIn(sets, last);
+    const number = searched.following(last, newest);
     if (number === 0 || number === Infinity) return { numbers, undecided };
     const isSpent = cost + (filter?.cost ?? 0) >= limits.taskSearchMaxBytes;
     if (isSpent || numbers.length - undecided.size === count)
       return { numbers, next: last, undecided };
     last = number;
     cost += costs.task * (1 + queue.bundles.size);
+    if (hasPriority && searched.excludes(number)) continue;
     if (filter?.matches(number) === false) {
       if (filter.unread.length === 0) continue;
       undecided.set(
@@ -118,22 +125,4 @@ class TaskFilter {
         reason.includes(text) || (stack.includes(text) && withoutFrames(stack).includes(text)),
     );
   }
-}
-
-function setsOf(tables: QueueTables, queue: QueueState, wanted: Search["state"]): SortedNumbers[] {
-  const isWanted = (state: Search["state"]): boolean => wanted === state || wanted === "any";
-  const sets: (SortedNumbers | undefined)[] = taskStates.flatMap((name, state) =>
-    isWanted(name) ? queue.setsOf(state) : [],
-  );
-  if (isWanted("dead")) sets.push(tables.deadLetters.get(queue.number));
-  if (isWanted("done")) sets.push(tables.done.byQueue.get(queue.number));
-  return sets.filter((set): set is SortedNumbers => set !== undefined && set.size > 0);
-}
-
-function nextIn(sets: readonly SortedNumbers[], after: number): number {
-  return sets.reduce((least, set) => Math.min(least, set.nextAbove(after)), Infinity);
-}
-
-function previousIn(sets: readonly SortedNumbers[], before: number): number {
-  return sets.reduce((most, set) => Math.max(most, set.previousBelow(before)), 0);
 }

@@ -18,6 +18,7 @@ import {
   type AnyRequest,
   type RequestOf,
   type ResponseOf,
+  isRange,
   isSearch,
 } from "../../protocol/verbs/requests.ts";
 import { verbs } from "../../protocol/verbs/verbs.ts";
@@ -25,7 +26,7 @@ import type { RunInfo } from "../../protocol/results/workflow-results.ts";
 import { type AnswerOf, type InputOf, runQuery } from "../routing/queries.ts";
 import { type QueryOptions, type PartitionRoute, availableOf } from "../routing/route.ts";
 
-type Name = "request" | "sessions" | "tasks.search" | "tasks.count" | "runs.search";
+type Name = "request" | "sessions" | "tasks.search" | "tasks.range" | "tasks.count" | "runs.search";
 
 /** One query, and the partitions to run it on. */
 interface Step {
@@ -111,6 +112,8 @@ function* planOf(given: AnyRequest, routes: readonly PartitionRoute[]): Plan<obj
 }
 
 function stepOf(asked: AnyRequest, routes: Step["routes"]): Step {
+  if (asked.verb === "queue.peek" && isRange(asked.request))
+    return { routes, name: "tasks.range", input: asked.request };
   if (asked.verb === "queue.peek" && isSearch(asked.request))
     return { routes, name: "tasks.search", input: asked.request };
   if (asked.verb === "queue.count" && asked.request.priority !== undefined)

@@ -93,6 +93,10 @@ export const queries = {
   "tasks.search": ({ stack }: Partition, request: RequestOf<"queue.peek">) =>
     stack.queues.read("queue.peek", request),
 
+  /** Likewise for a search with an offset, or by priority. */
+  "tasks.range": ({ stack }: Partition, request: RequestOf<"queue.peek">) =>
+    stack.queues.read("queue.peek", request),
+
   /** Likewise for a count by priority. */
   "tasks.count": ({ stack }: Partition, request: RequestOf<"queue.count">) =>
     stack.queues.read("queue.count", request),

@@ -12,6 +12,7 @@ import {
   page,
   taking,
   text,
+  onOff,
 } from "./field.ts";
 import {
   atMs,
@@ -431,6 +432,12 @@ export const queueVerbs = defineVerbs(common, {
         "leaseOrigins",
         "HOLDERS",
       ),
+      offset: count(
+        "list in order of task number, and skip this many tasks; not with MATCH",
+      ).featureOption("taskOffsets", "OFFSET"),
+      hasPriority: onOff(
+        "only the waiting tasks with a priority other than 0, or only those with 0, in order of task number",
+      ).featureOption("taskOffsets", "HASPRIORITY"),
     },
     response: {
       tasks: list(peekedTask),

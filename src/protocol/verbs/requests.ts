@@ -63,8 +63,15 @@ export function isPending(state: ResponseOf<"queue.task">["state"]): boolean {
 }
 
 /** Whether a peek examines only a part of the queue, and returns the cursor `next`. */
-export function isSearch({ match, newest, state }: RequestOf<"queue.peek">): boolean {
+export function isSearch(request: RequestOf<"queue.peek">): boolean {
+  const { match, newest, state } = request;
+  if (isRange(request)) return true;
   return match !== undefined || newest === true || state === "done" || state === "any";
+}
+
+/** Whether a search has fields that nodes before 0.8.0 do not know. */
+export function isRange({ offset, hasPriority }: RequestOf<"queue.peek">): boolean {
+  return offset !== undefined || hasPriority !== undefined;
 }
 
 /** Returns the number or the key that names a task. Throws TrubaError BADVALUE. */

@@ -1,11 +1,19 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import type { RequestOf, ResponseOf } from "../../../src/protocol/verbs/requests.ts";
+import { withLimits } from "../../../simulator/cluster/small-limits.ts";
+import { maxLevel } from "../../../src/base/feature-level.ts";
+import { levelOperation } from "../../../src/machines/members/level.ts";
+import { thresholdOperation } from "../../../src/machines/threshold.ts";
+import { write } from "../base-replica.ts";
+import { present } from "../../../src/base/present.ts";
 import { Slab } from "../../../src/state/slab.ts";
+import { forSeeds } from "../../state/draws.ts";
 import { pluck } from "../../support/checks.ts";
-import { QueueWorld, newWorld } from "./queue-world.ts";
+import { QueueWorld, ask, newWorld } from "./queue-world.ts";
 
 const queue = "jobs";
+const states = ["waiting", "done", "dead", "any"] as const;
 const stack = "TypeError: no address\n    at send (mail.js:1017:9)";
 
 /** Follows the cursor, and returns the task numbers of each response. */
@@ -85,6 +93,55 @@ suite("searching tasks", () => {
       const others = Array.from({ length: count }, (_, i) => first + 1 + i);
       assert.deepEqual(pagesOf(world, { match: "x", count: 1_000 }).flat(), others);
     }
+  });
+
+  test("an offset gives the same tasks as a slice of the whole list", async () => {
+    await withLimits({ bundleAfterTasks: 0, bundleMaxTasks: 5 }, async () =>
+      forSeeds(1, 8, (draws) => {
+        const world = new QueueWorld(new Slab());
+        write(world.replica.writer, levelOperation(maxLevel));
+        write(world.replica.writer, thresholdOperation(2));
+        world.replica.commit();
+        world.create({ queue, implementation: "priority", keepValues: true });
+        const hasGroups = draws.oneIn(2);
+        const steps = Array.from({ length: draws.pick([1, 30, 1_500]) }, () =>
+          ask("queue.push", {
+            queue,
+            payload: Buffer.from(draws.pick(["x", "bundled", "bundled"])),
+            priority: draws.pick([0, 0, 0, 1, 2]),
+            ...(hasGroups && draws.oneIn(4) && { group: `g${draws.below(9)}` }),
+          }),
+        );
+        for (const step of steps) world.step(step);
+        for (const held of world.pop(queue, draws.below(20))) world.ack(queue, held);
+        const all = pagesOf(world, { state: "any", count: 1_000 })
+          .flat()
+          .map((task) => world.queues.read("queue.task", { queue, task }));
+        for (let round = 0; round < 60; round++) {
+          const hasPriority = [true, false][draws.below(3)];
+          const state = hasPriority === undefined ? draws.pick(states) : "waiting";
+          const newest = draws.oneIn(2);
+          const after = draws.oneIn(3) ? draws.pick(all).task : 0;
+          const listed = (newest ? all.toReversed() : all)
+            .filter((task) => state === "any" || task.state === state)
+            .filter(({ priority }) => hasPriority !== (priority === 0))
+            .filter(({ task }) => after === 0 || (newest ? task < after : task > after));
+          const offset = draws.pick([0, listed.length, draws.below(listed.length + 2)]);
+          const search = { state, newest, after, offset, count: 3, ...present({ hasPriority }) };
+          assert.deepEqual(
+            pluck(world.peek(queue, search), "task"),
+            pluck(listed.slice(offset, offset + 3), "task"),
+            JSON.stringify(search),
+          );
+        }
+      }),
+    );
+  });
+
+  test("an offset is refused with match, and hasPriority with another state", () => {
+    const world = newWorld();
+    assert.throws(() => world.peek(queue, { offset: 1, match: "a" }), /offset cannot be combined/);
+    assert.throws(() => world.peek(queue, { hasPriority: true, state: "dead" }), /needs the state/);
   });
 
   test("a preview has the start of each value, its size, and only the last reason", () => {
