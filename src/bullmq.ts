@@ -3,7 +3,14 @@
  * so a job is an ordinary task. `docs/guides/from-bullmq.md` is its manual.
  */
 export { type BullMq, withTruba } from "./bullmq/with-truba.ts";
-export { UnrecoverableError } from "./bullmq/job-errors.ts";
+export {
+  DelayedError,
+  RateLimitError,
+  UnrecoverableError,
+  WaitingChildrenError,
+  WaitingError,
+} from "./bullmq/job-errors.ts";
+export { MetricsTime } from "./bullmq/option-types.ts";
 export { Job } from "./bullmq/job.ts";
 export type { Queue } from "./bullmq/queue.ts";
 export type { QueueListener } from "./bullmq/queue-getters.ts";
@@ -11,11 +18,15 @@ export type { QueueEvents, QueueEventsListener } from "./bullmq/queue-events.ts"
 export type { Processor, WorkerListener } from "./bullmq/processing.ts";
 export type { Worker } from "./bullmq/worker.ts";
 export type {
+  AdvancedOptions,
   BackoffOptions,
+  BackoffStrategy,
+  BaseJobOptions,
   BulkJobOptions,
   ConnectionOptions,
   DeduplicationOptions,
   DefaultJobOptions,
+  FinishedStatus,
   JobProgress,
   JobSchedulerJson,
   JobSchedulerTemplateOptions,
@@ -23,9 +34,13 @@ export type {
   JobState,
   JobType,
   KeepJobs,
+  MetricsOptions,
+  QueueBaseOptions,
   QueueEventsOptions,
   QueueOptions,
   RateLimiterOptions,
+  RedisOptions,
+  RepeatableJob,
   RepeatOptions,
   WorkerOptions,
 } from "./bullmq/option-types.ts";

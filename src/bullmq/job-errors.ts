@@ -11,19 +11,57 @@ export class UnrecoverableError extends Error {
   }
 }
 
+/** Ends a processor that has called `job.moveToDelayed`. */
+export class DelayedError extends Error {
+  constructor(message = "bullmq:movedToDelayed") {
+    super(message);
+    this.name = new.target.name;
+  }
+}
+
+/** Ends a processor that has called `job.moveToWait`. */
+export class WaitingError extends Error {
+  constructor(message = "bullmq:movedToWait") {
+    super(message);
+    this.name = new.target.name;
+  }
+}
+
+export class WaitingChildrenError extends Error {
+  constructor(message = "bullmq:movedToWaitingChildren") {
+    super(message);
+    this.name = new.target.name;
+  }
+}
+
+export class RateLimitError extends Error {
+  constructor(message = "bullmq:rateLimitExceeded") {
+    super(message);
+    this.name = new.target.name;
+  }
+}
+
 /** Also recognizes the subclasses of BullMQ's own class, which is not imported. */
 export function isUnrecoverable(thrown: unknown): boolean {
-  if (thrown instanceof UnrecoverableError) return true;
+  return thrown instanceof UnrecoverableError || isOfClass(thrown, "UnrecoverableError");
+}
+
+/** Whether it is the error that a processor throws after it has moved its job. */
+export function confirmsMove(thrown: unknown): boolean {
+  return isOfClass(thrown, "DelayedError") || isOfClass(thrown, "WaitingError");
+}
+
+function isOfClass(thrown: unknown, name: string): boolean {
   for (let each: Partial<Error> | null = Object(thrown); each; each = Object.getPrototypeOf(each))
-    if ([each.name, each.constructor?.name].includes("UnrecoverableError")) return true;
+    if ([each.name, each.constructor?.name].includes(name)) return true;
   return false;
 }
 
-/** Refuses the errors by which BullMQ moves a job. Other libraries use their names for failures. */
+/** Refuses BullMQ's errors for a job that was not moved. Other libraries use their names too. */
 export function failureOf(thrown: unknown): unknown {
   if (!(isError(thrown) && /^bullmq:(movedTo|rateLimit)/.test(thrown.message))) return thrown;
   return notSupported(
-    thrown.name,
+    confirmsMove(thrown) ? `${thrown.name} for a job that was not moved` : thrown.name,
     thrown.name === "WaitingChildrenError" ? ways.flows : ways.postpone,
   );
 }
@@ -41,6 +79,12 @@ export function missingJob(id: string | undefined, action: string): Error {
 export function wrongState(id: string | undefined, state: string, action: string): Error {
   const text = `Job ${id} is not in the ${state} state. ${action}`;
   return Object.assign(new Error(text), { code: -3 });
+}
+
+/** As in BullMQ, the move holds nevertheless. */
+export function unconfirmedMove(id: string | undefined, cause: unknown): Error {
+  const text = `Missing lock for job ${id}. Its processor has moved it, and must then throw a DelayedError or WaitingError`;
+  return new Error(text, { cause });
 }
 
 export function lockedJob(id: string | undefined): Error {

@@ -1,4 +1,6 @@
 /** Counts and lists a queue's tasks by the states of jobs. */
+import { must } from "../base/assert.ts";
+import { hasCode } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import type { FoundTask } from "../client/queues/seen-task.ts";
 import type { StoredTask, Tasks } from "./job-store.ts";
@@ -78,9 +80,52 @@ export async function listJobs(
       break;
   }
   const listed = [...found.values()];
-  if (count === Infinity || listed.length <= search.count)
-    listed.sort((a, b) => (rankOf(a) - rankOf(b) || a.task - b.task) * (asc ? 1 : -1));
+  if (count === Infinity || listed.length <= search.count) sortJobs(listed, asc);
   return listed.slice(0, count);
+}
+
+/**
+ * Like `slice(start, stop)` of a list with `total` jobs. Of a long list it reads only that range,
+ * which the node selects by number.
+ */
+export async function listRange(
+  tasks: Tasks,
+  type: JobType,
+  { start, stop, asc, total }: { start: number; stop: number; asc: boolean; total: number },
+): Promise<Listed[]> {
+  const from = start < 0 ? Math.max(0, total + start) : start;
+  const to = stop < 0 ? total + stop : Math.min(stop, total);
+  const count = to - from;
+  if (count <= 0) return [];
+  if (count === total || total <= limits.listMaxCount) {
+    const all = await readByNumber(tasks, type, { offset: 0, count: Infinity, asc });
+    return sortJobs(all, asc).slice(start, stop);
+  }
+  if (start >= 0) return readByNumber(tasks, type, { offset: from, count, asc });
+  // Counting from the same end keeps the range in place while the other end changes.
+  return (await readByNumber(tasks, type, { offset: total - to, count, asc: !asc })).reverse();
+}
+
+async function readByNumber(
+  tasks: Tasks,
+  type: JobType,
+  { offset, count, asc }: { offset: number; count: number; asc: boolean },
+): Promise<Listed[]> {
+  const state = must(taskStates[type]);
+  const only = state === "waiting" && { hasPriority: type === "prioritized" };
+  const search = { state, ...only, previewBytes: 0, newest: !asc };
+  const listed: Listed[] = [];
+  try {
+    for (let from = { offset, after: 0 }; ; from = { offset: 0, after: must(listed.at(-1)).task }) {
+      const wanted = Math.min(count - listed.length, limits.listMaxCount);
+      const page = await tasks.peek({ ...search, ...from, count: wanted });
+      if (listed.push(...page) === count || page.length < wanted) return listed;
+    }
+  } catch (error) {
+    // A server before 0.8.0 has no offsets.
+    if (!hasCode(error, "NOTSUPPORTED")) throw error;
+    return (await listJobs(tasks, type, { count: offset + count, asc })).slice(offset);
+  }
 }
 
 /** Like `Promise.all` over `map`, with a bounded number of calls at a time. */
@@ -104,6 +149,10 @@ async function lacks(tasks: Tasks, type: JobType): Promise<boolean> {
   const reads = [{ priority: 0 }, {}, { priority: 0 }].map((only) => tasks.count(only));
   const counts = (await Promise.all(reads)).map(({ waiting }) => waiting);
   return type === "waiting" ? counts[0] === 0 : new Set(counts).size === 1;
+}
+
+function sortJobs(listed: Listed[], asc: boolean): Listed[] {
+  return listed.sort((a, b) => (rankOf(a) - rankOf(b) || a.task - b.task) * (asc ? 1 : -1));
 }
 
 function rankOf(task: Listed): number {

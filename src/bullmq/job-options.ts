@@ -7,7 +7,7 @@ import { limits } from "../base/limits.ts";
 import { present } from "../base/present.ts";
 import { shown } from "../base/shown-value.ts";
 import type { TaskOptions } from "../client/queues/queue-options.ts";
-import { checkOptions, notSupported, ways } from "./refusals.ts";
+import { checkOptions, refuseOptions } from "./refusals.ts";
 import type {
   BackoffOptions,
   DeduplicationOptions,
@@ -15,17 +15,21 @@ import type {
   StoredOptions,
 } from "./option-types.ts";
 
-const jobOptionNames: readonly (keyof JobsOptions)[] = [
-  "jobId",
-  "delay",
-  "priority",
-  "attempts",
-  "backoff",
-  "deduplication",
-  "removeOnComplete",
-  "removeOnFail",
+/** BullMQ would act on these. Like BullMQ, a job stores any other option, and shows it in `opts`. */
+const refusedJobOptions = [
+  "debounce",
+  "group",
+  "lifo",
+  "parent",
+  "prevMillis",
+  "repeat",
+  "repeatJobKey",
+  "sizeLimit",
+  "telemetry",
+  "timestamp",
 ];
-const priorityMax = 2 ** 21 - 1;
+/** The limit of earlier releases of BullMQ 5. It is one above that of the later ones. */
+const priorityMax = 2 ** 21;
 
 /** The options as `job.opts` shows them. */
 export function mergedOptions(defaults?: JobsOptions, given?: JobsOptions): JobsOptions {
@@ -36,12 +40,12 @@ export function mergedOptions(defaults?: JobsOptions, given?: JobsOptions): Jobs
 
 /** Takes {@link mergedOptions}. Throws TrubaError NOTSUPPORTED or BADVALUE. */
 export function taskOptionsOf(name: string | undefined, opts: JobsOptions): TaskOptions {
-  checkOptions(opts, jobOptionNames, "a job");
+  refuseOptions(opts, refusedJobOptions, "a job");
   const { jobId, attempts, delay, priority, backoff, deduplication } = opts;
   const stored: Record<string, unknown> = {};
   for (const option of Object.keys(opts) as (keyof JobsOptions)[])
     if (option !== "jobId" && (option !== "attempts" || attempts)) stored[option] = opts[option];
-  const metadata = JSON.stringify(stored);
+  const metadata = optionsText(stored);
   // Only a task that is kept by its own rule keeps its key.
   const removes = jobId ? false : undefined;
   return present({
@@ -58,6 +62,19 @@ export function taskOptionsOf(name: string | undefined, opts: JobsOptions): Task
   });
 }
 
+/** Throws TrubaError TOOLARGE. */
+export function optionsText(opts: StoredOptions): string {
+  const text = JSON.stringify(opts);
+  const bytes = Buffer.byteLength(text);
+  if (bytes <= limits.taskMetadataMaxBytes) return text;
+  const problem = `the options of a job are ${bytes} bytes as JSON; the limit is ${limits.taskMetadataMaxBytes}, so put large values into its data`;
+  throw new TrubaError("TOOLARGE", problem);
+}
+
+export function dataText(data: unknown): string {
+  return JSON.stringify(data) ?? "{}";
+}
+
 /** The task may come from a native producer, with any metadata or none. */
 export function storedOptions(metadata = "{}", maxDeliveries = 1): StoredOptions {
   const attempts = maxDeliveries === 1 ? 0 : maxDeliveries || Infinity;
@@ -70,10 +87,14 @@ export function storedOptions(metadata = "{}", maxDeliveries = 1): StoredOptions
   }
 }
 
+/** Whether the delays come from the `backoffStrategy` of a Worker. */
+export function isCustom({ type }: BackoffOptions): boolean {
+  return type !== "fixed" && type !== "exponential";
+}
+
 /** The node's back-off always has jitter, so the worker names each delay. */
-export function retryDelayMs({ backoff }: JobsOptions, attemptsMade: number): number | undefined {
-  if (!backoff) return undefined;
-  const { type, delay = 0, jitter = 0 } = backoff as BackoffOptions;
+export function retryDelayMs(backoff: BackoffOptions, attemptsMade: number): number {
+  const { type, delay = 0, jitter = 0 } = backoff;
   const fullMs = type === "exponential" ? delay * 2 ** (attemptsMade - 1) : delay;
   return clamped(fullMs * (1 - jitter * Math.random()) || 0, "backoff", 0, limits.delayMaxMs);
 }
@@ -98,15 +119,16 @@ function keyOf(jobId: unknown): string {
   throw badValue("jobId", jobId, "text other than an integer");
 }
 
-function priorityOf(priority: number): number {
-  if (Number.isInteger(priority) && priority > 0 && priority <= priorityMax) return priority;
+export function priorityOf(priority: number): number {
+  if (Number.isInteger(priority) && priority >= 0 && priority <= priorityMax) return priority;
   throw badValue("priority", priority, `a whole number from 0 to ${priorityMax}`);
 }
 
 function backoffOf(backoff: BackoffOptions): TaskOptions["backoff"] {
   const { type, delay = 0, jitter = 0 } = backoff;
-  if (type !== "fixed" && type !== "exponential")
-    throw notSupported(`the backoff type ${shown(type)}`, ways.postpone);
+  if (typeof type !== "string")
+    throw badValue("backoff.type", type, '"fixed", "exponential", or a type for a backoffStrategy');
+  if (isCustom(backoff)) return undefined;
   checkOptions(backoff, ["type", "delay", "jitter"], "backoff");
   if (!(jitter >= 0 && jitter <= 1)) throw badValue("backoff.jitter", jitter, "from 0 to 1");
   const first = clamped(delay, "backoff.delay", 0, limits.delayMaxMs);

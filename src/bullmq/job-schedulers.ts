@@ -8,13 +8,12 @@ import { limits } from "../base/limits.ts";
 import { present, without } from "../base/present.ts";
 import { sha256Hex } from "../base/sha256.ts";
 import type { SeenTask } from "../client/queues/seen-task.ts";
-import type { SeenSchedule } from "../client/schedules.ts";
+import type { ScheduleOptions, SeenSchedule } from "../client/schedules.ts";
 import type { ScheduleInfo } from "../protocol/results/schedule-results.ts";
 import { forEach, listJobs } from "./job-lists.ts";
-import { storedOptions, taskOptionsOf } from "./job-options.ts";
+import { optionsText, storedOptions, taskOptionsOf } from "./job-options.ts";
 import type { Tasks } from "./job-store.ts";
 import { notSupported } from "./refusals.ts";
-import { timingOf } from "./repeat-options.ts";
 import type { JobSchedulerJson, JobsOptions, RepeatOptions } from "./option-types.ts";
 
 type Schedule = SeenSchedule<unknown>;
@@ -28,7 +27,13 @@ const hashLength = 24;
 export async function upsertScheduler(
   tasks: Tasks,
   id: string,
-  given: { repeat: RepeatOptions; name: string; value: string; opts: JobsOptions },
+  given: {
+    repeat: RepeatOptions;
+    timing: ScheduleOptions;
+    name: string;
+    value: string;
+    opts: JobsOptions;
+  },
 ): Promise<{ id: string; delay: number; opts: JobsOptions; repeatJobKey: string }> {
   if (given.opts.deduplication)
     throw notSupported("deduplication in a job scheduler", "let its job add a deduplicated one");
@@ -37,8 +42,8 @@ export async function upsertScheduler(
   const opts = { ...template, repeat: without(given.repeat, "immediately") };
   await tasks.schedules.create(scheduleNameOf(id), given.value, {
     ...taskOptionsOf(given.name, template),
-    ...timingOf(given.repeat),
-    metadata: JSON.stringify({ ...opts, repeatJobKey: id }),
+    ...given.timing,
+    metadata: optionsText({ ...opts, repeatJobKey: id }),
     overlap: "coalesce",
     // BullMQ exempts these jobs from `maxStalledCount`, as long as their scheduler exists.
     maxLosses: limits.deliveriesMaxCount,
@@ -69,14 +74,14 @@ export async function listSchedules(tasks: Tasks): Promise<ScheduleInfo[]> {
   }
 }
 
-export async function getSchedulers(
+export async function getSchedules(
   tasks: Tasks,
   { start, end, asc }: { start: number; end: number | string; asc: boolean },
-): Promise<JobSchedulerJson[]> {
+): Promise<Schedule[]> {
   const all = await listSchedules(tasks);
   const wanted = (asc ? all : all.toReversed()).slice(start, +end + 1 || Infinity);
   const found = await forEach(wanted, ({ schedule }) => read(tasks, schedule));
-  return found.filter((schedule) => schedule !== undefined).map(schedulerOf);
+  return found.filter((schedule) => schedule !== undefined);
 }
 
 export async function removeScheduler(tasks: Tasks, id: string): Promise<boolean> {
@@ -132,7 +137,7 @@ function read(tasks: Tasks, name: string): Promise<Schedule | undefined> {
   });
 }
 
-function schedulerOf(schedule: Schedule): JobSchedulerJson {
+export function schedulerOf(schedule: Schedule): JobSchedulerJson {
   const { repeat, repeatJobKey, attempts, ...others } = storedOptions(schedule.metadata);
   const { cron, timeZone, everyMs, value } = schedule;
   const opts = { ...(attempts && { attempts }), ...others };

@@ -10,9 +10,11 @@ import type { Records } from "../client/records.ts";
 import type { Truba } from "../client/truba.ts";
 import type { ValueCodec } from "../client/values.ts";
 import type { QueueStats } from "../protocol/results/queue-results.ts";
+import type { Binding } from "./binding.ts";
 import { CallOrder } from "./call-order.ts";
+import type { JobLogger } from "./job-logger.ts";
 import { badValue, clamped, isInteger } from "./job-options.ts";
-import { notSupported } from "./refusals.ts";
+import { notSupported, renamedRefusal } from "./refusals.ts";
 import type { QueueBaseOptions } from "./option-types.ts";
 
 /** Values and results go in as JSON text, because BullMQ accepts all that `JSON.stringify` does. */
@@ -60,6 +62,7 @@ export class JobStore {
   readonly claimKey: string;
   /** Call it inside {@link use}, so that a call that waits counts as under way. */
   readonly order = new CallOrder();
+  readonly logger: JobLogger;
   readonly #db: Promise<Truba>;
   /** The number of events that the program has asked for, or 0. */
   readonly #maxLen: number;
@@ -70,10 +73,11 @@ export class JobStore {
   #callCount = 0;
   readonly #onIdle: (() => void)[] = [];
 
-  constructor(db: Promise<Truba>, name: string, { prefix, streams }: QueueBaseOptions) {
+  constructor({ db, logger }: Binding, name: string, { prefix, streams }: QueueBaseOptions) {
     if (typeof name !== "string" || !/^[^:]+$/.test(name))
       throw badValue("the name of a queue", name, "text without a colon, and not empty");
     this.#db = db;
+    this.logger = logger;
     this.name = name;
     this.prefix = prefix ?? "bull";
     this.qualifiedName = `${this.prefix}:${name}`;
@@ -96,7 +100,8 @@ export class JobStore {
             await new Promise((resolve, reject) => waiting.push({ position, resolve, reject })),
           );
         } catch (error) {
-          if (!hasCode(error, "NOQUEUE") && !hasCode(error, "NOEVENTS")) throw error;
+          if (!hasCode(error, "NOQUEUE") && !hasCode(error, "NOEVENTS"))
+            throw this.logger.noted(error);
           if (this.#ready === ready) this.#ready = undefined;
           // The first parts of a long `addBulk` may have run already.
           if ((error as Partial<PushEachError>).pushed?.length) throw error;
@@ -110,6 +115,11 @@ export class JobStore {
   /** Resolves when no call is under way. */
   async idle(): Promise<void> {
     if (this.#callCount > 0) await new Promise<void>((resolve) => this.#onIdle.push(resolve));
+  }
+
+  /** Returns the error for a use that is not supported, and logs it. */
+  refusal(what: string, way: string): TrubaError {
+    return this.logger.noted(notSupported(what, way));
   }
 
   async records(): Promise<Records<string, Uint8Array>> {
@@ -157,10 +167,7 @@ export class JobStore {
       return tasks;
     } catch (error) {
       this.#ready = undefined;
-      if (!hasCode(error, "NOTSUPPORTED")) throw error;
-      // The message would name a setting that the program has never given.
-      const text = error.message.replace(/^.*(?= needs feature level)/, "truba/bullmq");
-      throw new TrubaError(error.code, text);
+      throw renamedRefusal(error, "truba/bullmq");
     }
   }
 }

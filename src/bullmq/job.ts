@@ -1,7 +1,10 @@
 /** A job as it was when it was added, read or delivered. */
 import { hasCode } from "../base/errors.ts";
+import { limits } from "../base/limits.ts";
+import type { TaskChanges, TaskName } from "../client/queues/queue-options.ts";
 import { saysLoss, saysTooManyLosses } from "../protocol/reason.ts";
 import type { TaskFailure } from "../protocol/results/queue-results.ts";
+import { loggerOf } from "./binding.ts";
 import {
   failedReasonOf,
   lockedJob,
@@ -12,19 +15,27 @@ import {
   wrongState,
 } from "./job-errors.ts";
 import { stateOf } from "./job-lists.ts";
-import { clamped, storedOptions } from "./job-options.ts";
+import { clamped, priorityOf, storedOptions } from "./job-options.ts";
 import { scheduleOf } from "./job-schedulers.ts";
 import { adopt, idOf, JobStore, type StoredTask, taskNameOf, type Tasks } from "./job-store.ts";
 import { checkOptions, defineRefusals, notSupported, refusedMembers, ways } from "./refusals.ts";
-import type { JobProgress, JobsOptions, JobState, RepeatOptions } from "./option-types.ts";
+import type { JobProgress, JobsOptions, JobState } from "./option-types.ts";
 import type { Untyped } from "./untyped.ts";
 
 /** The Queue or Worker that has made a job. */
 export interface JobOwner {
   readonly store: JobStore;
   readonly onRemoved?: (job: Job) => void;
-  /** Only a worker can store progress, because that needs the task's lease. */
-  readonly onProgress?: (job: Job, progress: JobProgress) => Promise<void>;
+  /** Only the job of a processor has it. */
+  readonly attempt?: AttemptCalls;
+}
+
+/** The changes that need the task's lease. */
+export interface AttemptCalls {
+  readonly hasEnded: boolean;
+  storeProgress(job: Job, progress: JobProgress): Promise<void>;
+  storeData(data: unknown): Promise<void>;
+  moveBack(atMs: number): void;
 }
 
 const timerMaxMs = 2 ** 31 - 1;
@@ -32,13 +43,15 @@ const timerMaxMs = 2 ** 31 - 1;
 /** Get one from a Queue or a Worker. Its methods act on the job that has this `id` now. */
 export class Job<Data = Untyped, Result = Untyped, Name extends string = string> {
   static {
-    defineRefusals(this.prototype, refusedMembers.job);
-    defineRefusals(this, refusedMembers.jobClass);
+    defineRefusals(this.prototype, refusedMembers.job, (job) =>
+      #owner in job ? job.#owner.store.logger : undefined,
+    );
+    defineRefusals(this, refusedMembers.jobClass, (_, queue) => loggerOf(queue));
   }
 
   name: Name;
   data: Data;
-  opts: JobsOptions & { repeat?: RepeatOptions };
+  opts: JobsOptions;
   /** The `jobId`, or else the task's number. */
   id?: string;
   progress: JobProgress = 0;
@@ -63,7 +76,11 @@ export class Job<Data = Untyped, Result = Untyped, Name extends string = string>
   readonly #owner: JobOwner;
 
   constructor(owner: JobOwner, name: Name, data: Data, opts: JobsOptions) {
-    if (!(owner.store instanceof JobStore)) throw notSupported("new Job()", "use queue.add()");
+    if (!(owner.store instanceof JobStore)) {
+      const refusal = notSupported("new Job()", "use queue.add()");
+      loggerOf(owner)?.noted(refusal);
+      throw refusal;
+    }
     this.#owner = owner;
     this.name = name;
     this.data = data;
@@ -116,11 +133,43 @@ export class Job<Data = Untyped, Result = Untyped, Name extends string = string>
 
   /** Only for the job that a processor has received. */
   async updateProgress(progress: JobProgress): Promise<void> {
-    const { onProgress } = this.#owner;
-    if (onProgress === undefined) throw notSupported("updateProgress here", ways.progress);
+    const { store, attempt } = this.#owner;
+    if (attempt === undefined) throw store.refusal("updateProgress here", ways.progress);
     this.progress = progress;
-    await onProgress(this, progress);
+    await attempt.storeProgress(this, progress);
   }
+
+  /** Only in the job's processor. The attempt ends after the data is stored, awaited or not. */
+  updateData(data: Data): Promise<void> {
+    const { store, attempt } = this.#owner;
+    if (attempt?.hasEnded !== false)
+      return Promise.reject(store.refusal("updateData outside the job's processor", ways.addAgain));
+    this.data = data;
+    return attempt.storeData(data);
+  }
+
+  /**
+   * Only in the job's processor, which must then throw a DelayedError. The job is moved when the
+   * processor ends, and keeps its attempt.
+   */
+  async moveToDelayed(timestamp: number, _token?: string): Promise<void> {
+    const atMs = clamped(timestamp, "timestamp", 0, Date.now() + limits.delayMaxMs);
+    this.#moveBack(atMs, "moveToDelayed");
+  }
+
+  /** Like {@link moveToDelayed} without a delay, for a WaitingError. */
+  async moveToWait(_token?: string): Promise<number> {
+    this.#moveBack(0, "moveToWait");
+    return 0;
+  }
+
+  /** Passes the line to the database's logger, at the level `info`. No line is stored. */
+  log(line: string): Promise<number> {
+    return logLine(this.#owner.store, this.id, line);
+  }
+
+  /** There are no stored lines. */
+  async clearLogs(_keepLogs?: number): Promise<void> {}
 
   /** Rejects if the job is running. */
   async remove(_options?: { removeChildren?: boolean }): Promise<void> {
@@ -130,16 +179,32 @@ export class Job<Data = Untyped, Result = Untyped, Name extends string = string>
 
   /** Ends the delay of a delayed job. */
   async promote(): Promise<void> {
-    const task = taskNameOf(this.id) ?? 0;
+    if (!(await this.#setDelay(0))) throw wrongState(this.id, "delayed", "promote");
+  }
+
+  /** Makes a delayed job due this long from now. */
+  async changeDelay(delay: number): Promise<void> {
+    if (await this.#setDelay(clamped(delay, "delay", 0, Infinity))) return;
+    if ((await this.getState()) === "unknown") throw missingJob(this.id, "changeDelay");
+    throw wrongState(this.id, "delayed", "changeDelay");
+  }
+
+  /** A job that is running or has ended keeps its stored priority. */
+  async changePriority(options: { priority?: number; lifo?: boolean }): Promise<void> {
     const { store } = this.#owner;
-    try {
-      await store.use((tasks) =>
-        store.order.move(() => tasks.move(task, { state: "delayed", delay: 0 })),
-      );
-    } catch (error) {
-      throw hasCode(error, "NOTASK") ? wrongState(this.id, "delayed", "promote") : error;
-    }
-    this.delay = 0;
+    store.logger.watch(() => checkOptions(options, ["priority"], "changePriority"));
+    const priority = priorityOf(options.priority || 0);
+    const change = async (tasks: Tasks): Promise<void> => {
+      for (;;) {
+        const found = await store.find(this.id);
+        if (found === undefined) throw missingJob(this.id, "changePriority");
+        const { task, state } = found;
+        if (state !== "waiting" && state !== "delayed") return;
+        if (await maybeMove(tasks, task, { state, priority })) return;
+      }
+    };
+    await store.use((tasks) => store.order.move(() => change(tasks)));
+    this.priority = priority;
   }
 
   /** Runs a failed job again. If it has used up its attempts, it gets one more. */
@@ -147,10 +212,10 @@ export class Job<Data = Untyped, Result = Untyped, Name extends string = string>
     state: "failed" = "failed",
     options: { resetAttemptsMade?: boolean; resetAttemptsStarted?: boolean } = {},
   ): Promise<void> {
-    if (state !== "failed") throw notSupported("a retry of a completed job", ways.addAgain);
-    const resets = options.resetAttemptsMade ? ["resetAttemptsStarted"] : [];
-    checkOptions(options, ["resetAttemptsMade", ...resets], "retry");
     const { store } = this.#owner;
+    if (state !== "failed") throw store.refusal("a retry of a completed job", ways.addAgain);
+    const resets = options.resetAttemptsMade ? ["resetAttemptsStarted"] : [];
+    store.logger.watch(() => checkOptions(options, ["resetAttemptsMade", ...resets], "retry"));
     const retry = async (tasks: Tasks): Promise<void> => {
       const found = await store.find(this.id);
       if (found === undefined) throw missingJob(this.id, "reprocessJob");
@@ -176,6 +241,42 @@ export class Job<Data = Untyped, Result = Untyped, Name extends string = string>
         await adopt(tasks, await tasks.stats());
       }
   }
+
+  #moveBack(atMs: number, call: string): void {
+    const { store, attempt } = this.#owner;
+    if (attempt?.hasEnded !== false)
+      throw store.refusal(`${call} outside the job's processor`, "use changeDelay(), or retry()");
+    attempt.moveBack(atMs);
+    this.delay = Math.max(0, atMs - Date.now());
+  }
+
+  /** Returns false unless the job is delayed. */
+  async #setDelay(delay: number): Promise<boolean> {
+    const { store } = this.#owner;
+    const task = taskNameOf(this.id) ?? 0;
+    const wasMoved = await store.use((tasks) =>
+      store.order.move(() => maybeMove(tasks, task, { state: "delayed", delay })),
+    );
+    if (wasMoved) this.delay = delay;
+    return wasMoved;
+  }
+}
+
+/** Returns false if the task is not in the given state. */
+export function maybeMove(tasks: Tasks, task: TaskName, changes: TaskChanges): Promise<boolean> {
+  return tasks.move(task, changes).then(
+    () => true,
+    (error: unknown) => {
+      if (!hasCode(error, "NOTASK")) throw error;
+      return false;
+    },
+  );
+}
+
+/** Resolves with the number of stored lines, which is 0. */
+export async function logLine(store: JobStore, id: string | undefined, line: string) {
+  store.logger.info({ queue: store.name, job: id }, line);
+  return 0;
 }
 
 /** Returns false if the job is running, and true once it is gone. */
@@ -211,6 +312,10 @@ export function jobOf(
     job.repeatJobKey = opts.repeatJobKey;
     delete opts.repeatJobKey;
   }
+  if (opts["truba:moves"] !== undefined) {
+    job.attemptsStarted = opts["truba:moves"];
+    delete opts["truba:moves"];
+  }
   return job;
 }
 
@@ -226,18 +331,24 @@ export function storedJobOf(owner: JobOwner, task: StoredTask): Job {
     task.losses ?? 0,
     failures.filter(({ reason }) => saysLoss(reason)).length,
   );
-  job.attemptsStarted = deliveries + job.stalledCounter;
+  job.attemptsStarted += deliveries + job.stalledCounter;
   job.progress = (task.progress ?? 0) as JobProgress;
   job.returnvalue = task.result ?? null;
   // The node keeps only the last copy of a stack that repeats.
   job.stacktrace = thrown.map(({ reason, stack }) => stack ?? `Error: ${failedReasonOf(reason)}`);
+  limitStacktrace(job);
   const wasRetried = last !== undefined && state !== "dead" && wasFinal(last, job);
   if (last !== undefined && !wasRetried) job.failedReason = failedReasonOf(last.reason);
-  if (state === "delayed") job.delay = dueAtMs - (last?.atMs ?? pushedAtMs);
+  if (state === "delayed")
+    job.delay = dueAtMs - Math.max(last?.atMs ?? pushedAtMs, task.startedAtMs ?? 0);
   if (task.startedAtMs !== undefined && !(wasRetried && state === "waiting"))
     job.processedOn = task.startedAtMs;
   if (task.endedAtMs !== undefined) job.finishedOn = task.endedAtMs;
   return job;
+}
+
+export function limitStacktrace({ stacktrace, opts }: Job): void {
+  stacktrace.splice(0, stacktrace.length - (opts.stackTraceLimit ?? Infinity));
 }
 
 function wasFinal({ delivery, reason, stack }: TaskFailure, { opts }: Job): boolean {

@@ -11,6 +11,8 @@ export type JobState =
   | "waiting"
   | "waiting-children";
 
+export type FinishedStatus = "completed" | "failed";
+
 /** What lists and counts select by. The jobs of a paused queue stay `waiting`. */
 export type JobType = JobState | "wait" | "paused" | "repeat";
 
@@ -55,20 +57,30 @@ export interface DefaultJobOptions {
   removeOnComplete?: boolean | number | KeepJobs;
   /** A number is a `count`. Default false. */
   removeOnFail?: boolean | number | KeepJobs;
+  /** How many entries `job.stacktrace` has at most. */
+  stackTraceLimit?: number;
+  /** Ignored: no log lines are stored. */
+  keepLogs?: number;
 }
 
+/** Any further option is stored, and shown in `job.opts`. All together have at most 2 KiB. */
 export interface JobsOptions extends DefaultJobOptions {
   /** No second job with this id is added while the first is kept. */
   jobId?: string;
   deduplication?: DeduplicationOptions;
+  /** Makes `add` create a job scheduler, as in BullMQ 5. */
+  repeat?: RepeatOptions;
 }
 
-export type BulkJobOptions = JobsOptions;
+export type BaseJobOptions = JobsOptions;
+
+export type BulkJobOptions = Omit<JobsOptions, "repeat">;
 
 /** A task's metadata. */
 export interface StoredOptions extends JobsOptions {
-  repeat?: RepeatOptions;
   repeatJobKey?: string;
+  /** How often its processor has moved the job back. */
+  "truba:moves"?: number;
 }
 
 /** Give either `pattern` or `every`. */
@@ -79,8 +91,24 @@ export interface RepeatOptions {
   tz?: string;
   /** With a pattern, each upsert also adds a job now. */
   immediately?: boolean;
-  /** At least 1,000. A new or changed interval begins with a job. */
+  /** At least 1,000. A scheduler begins with a job; `repeat` waits for the next multiple. */
   every?: number;
+  /** Only in `repeat`: names the job. Default: a hash of its name, `jobId` and timing. */
+  key?: string;
+  /** Only in `repeat`: the time zone UTC. */
+  utc?: boolean;
+}
+
+export interface RepeatableJob {
+  key: string;
+  name: string;
+  /** The `jobId` that it was added with. */
+  id?: string | null;
+  endDate: number | null;
+  tz: string | null;
+  pattern: string | null;
+  every?: string | null;
+  next?: number;
 }
 
 export type JobSchedulerTemplateOptions = Omit<DefaultJobOptions, "delay">;
@@ -106,6 +134,8 @@ export interface JobSchedulerJson<Data = Untyped> {
 
 /** Ignored: `withTruba` gives the classes their database. */
 export type ConnectionOptions = object;
+
+export type RedisOptions = Record<string, Untyped>;
 
 /** Accepted and ignored, because they only tune how BullMQ talks to Redis. */
 export const redisOptions = [
@@ -145,7 +175,38 @@ export interface RateLimiterOptions {
   duration: number;
 }
 
+/** Returns the delay before the next attempt, or -1 for none. `type` is that of the job's `backoff`. */
+export type BackoffStrategy = (
+  attemptsMade: number,
+  type: string,
+  error: Error,
+  job: Untyped,
+) => number | Promise<number>;
+
+export interface AdvancedOptions {
+  backoffStrategy?: BackoffStrategy;
+}
+
+/** Ignored: the node has its own metrics. */
+export interface MetricsOptions {
+  maxDataPoints?: number;
+}
+
+/** Values for `maxDataPoints`, in minutes. */
+export const MetricsTime = {
+  ONE_MINUTE: 1,
+  FIVE_MINUTES: 5,
+  FIFTEEN_MINUTES: 15,
+  THIRTY_MINUTES: 30,
+  ONE_HOUR: 60,
+  ONE_WEEK: 10_080,
+  TWO_WEEKS: 20_160,
+  ONE_MONTH: 80_640,
+} as const;
+
 export interface WorkerOptions extends QueueEventsOptions {
+  settings?: AdvancedOptions;
+  metrics?: MetricsOptions;
   name?: string;
   /** Default 1. */
   concurrency?: number;

@@ -1,16 +1,24 @@
 /** One delivery of a job: runs the processor, stores the outcome, and then emits its event. */
-import { hasCode, TrubaError } from "../base/errors.ts";
+import { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
+import { shown } from "../base/shown-value.ts";
 import type { SeenTask } from "../client/queues/seen-task.ts";
-import type { Task } from "../client/queues/task.ts";
 import { leaseExpired, saysLoss } from "../protocol/reason.ts";
-import { failureOf, isUnrecoverable, stalledReason, UnrecoverableError } from "./job-errors.ts";
-import { retryDelayMs } from "./job-options.ts";
+import { type Delivered, JobAttempt } from "./job-attempt.ts";
+import {
+  confirmsMove,
+  failureOf,
+  isUnrecoverable,
+  stalledReason,
+  unconfirmedMove,
+  UnrecoverableError,
+} from "./job-errors.ts";
+import { badValue, clamped, isCustom, retryDelayMs } from "./job-options.ts";
 import { scheduleOf } from "./job-schedulers.ts";
 import type { JobStore } from "./job-store.ts";
-import { type Job, type JobOwner, jobOf, storedJobOf } from "./job.ts";
-import { notSupported } from "./refusals.ts";
-import type { JobProgress, WorkerOptions } from "./option-types.ts";
+import { type Job, type JobOwner, jobOf, limitStacktrace, storedJobOf } from "./job.ts";
+import { isRefusal } from "./refusals.ts";
+import type { BackoffOptions, JobProgress, WorkerOptions } from "./option-types.ts";
 import type { Untyped } from "./untyped.ts";
 
 /** The signal aborts when the job is cancelled, its lock is lost, or its worker is closed by force. */
@@ -44,25 +52,21 @@ export interface Processing {
   readonly emit: (event: keyof WorkerListener, ...values: unknown[]) => void;
 }
 
-type Delivered = Task<unknown, string>;
+/** The delay by which a `backoffStrategy` ends a job. */
+const noRetry = -1;
 
 /** Rejects if the outcome was not stored. */
 export async function processJob(worker: Processing, task: Delivered): Promise<void> {
   const { store, opts, processor, emit } = worker;
-  const owner: JobOwner = {
-    store,
-    async onProgress(job, progress) {
-      await storeProgress(worker, task, progress);
-      emit("progress", job, progress);
-    },
-  };
-  const isFirst = task.deliveries === 1 && task.losses === 0;
-  const job = isFirst ? firstRun(owner, task) : await laterRun(worker, owner, task);
+  const attempt = new JobAttempt(worker, task);
+  const owner: JobOwner = { store, attempt };
+  const job = firstRun(owner, task) ?? (await laterRun(worker, owner, task));
   if (opts.name) job.processedBy = opts.name;
   job.token = `${task.task}:${task.lease}`;
   const hadAttempts = hasAttemptsLeft(job);
   emit("active", job, "waiting");
   let result: string | undefined;
+  let failure: { readonly thrown: unknown } | undefined;
   try {
     if (task.losses > 0 && (await hasStalledTooOften(worker, job, task)))
       throw new UnrecoverableError(stalledReason);
@@ -71,17 +75,15 @@ export async function processJob(worker: Processing, task: Delivered): Promise<v
     job.returnvalue = await processor(job, job.token, signal);
     result = JSON.stringify(job.returnvalue ?? undefined);
   } catch (thrown) {
-    // A job that fails because its process shuts down must keep its attempt.
-    if (task.signal.aborted) throw thrown;
-    const error = failureOf(thrown);
-    // Processors end their retries by changing `opts.attempts` or `attemptsMade`.
-    const hasAttempts = hasAttemptsLeft(job);
-    if (hasAttempts && !hadAttempts)
-      emit("error", notSupported("raising attempts in a processor", "pass them to queue.add()"));
-    const dead = task.isLast || isUnrecoverable(error) || (hadAttempts && !hasAttempts);
-    await storeFailure(job, task, error, dead);
-    return emit("failed", job, error, "active");
+    failure = { thrown };
   }
+  attempt.hasEnded = true;
+  if (attempt.updates !== undefined) await attempt.updates;
+  if (attempt.dueAtMs !== undefined && !isRefusal(failure?.thrown)) {
+    if (!confirmsMove(failure?.thrown)) emit("error", unconfirmedMove(job.id, failure?.thrown));
+    return attempt.storeMove(attempt.dueAtMs);
+  }
+  if (failure !== undefined) return failJob(worker, task, { job, hadAttempts, ...failure });
   await task.ack({ result: result && storable(worker, job, result) });
   job.attemptsMade++;
   job.finishedOn = Date.now();
@@ -115,11 +117,13 @@ async function hasStalledTooOften(
   return store.use(async (tasks) => !(await scheduleOf(tasks, task.metadata))).catch(() => false);
 }
 
-function firstRun(owner: JobOwner, task: Delivered): Job {
+/** Returns `undefined` if the job has run before. */
+function firstRun(owner: JobOwner, task: Delivered): Job | undefined {
+  if (task.deliveries > 1 || task.losses > 0) return undefined;
   const job = jobOf(owner, task);
+  if (job.attemptsStarted++ > 0) return undefined;
   job.timestamp = task.pushedAt.getTime();
   job.processedOn = Date.now();
-  job.attemptsStarted = 1;
   return job;
 }
 
@@ -139,37 +143,68 @@ async function laterRun({ emit }: Processing, owner: JobOwner, task: Delivered):
   }
 }
 
-/** A report that comes too late, or is too large, must not fail the job or end the process. */
-async function storeProgress(
-  { emit }: Processing,
-  task: Delivered,
-  progress: JobProgress,
-): Promise<void> {
-  await task.progress(JSON.parse(JSON.stringify(progress) ?? "null")).catch((error: unknown) => {
-    if (hasCode(error, "BADVALUE") || hasCode(error, "TOOLARGE")) emit("error", error);
-  });
-}
-
 function hasAttemptsLeft({ attemptsMade, opts }: Job): boolean {
   return attemptsMade + 1 < (opts.attempts ?? 0);
 }
 
-async function storeFailure(
-  job: Job,
+async function failJob(
+  worker: Processing,
   task: Delivered,
-  error: unknown,
-  dead: boolean,
+  { job, hadAttempts, thrown }: { job: Job; hadAttempts: boolean; thrown: unknown },
 ): Promise<void> {
+  const { store, emit } = worker;
+  // A job that fails because its process shuts down must keep its attempt.
+  if (task.signal.aborted) throw thrown;
+  const error = failureOf(thrown);
+  if (isRefusal(error)) store.logger.noted(error);
+  // Processors end their retries by changing `opts.attempts` or `attemptsMade`.
+  const hasAttempts = hasAttemptsLeft(job);
+  if (hasAttempts && !hadAttempts)
+    emit("error", store.refusal("raising attempts in a processor", "pass them to queue.add()"));
   // The library would add an error's causes to its message.
   const { name, message, stack } = Object(error) as Error;
   const reason = typeof message === "string" ? { name, message, stack } : (error ?? "no reason");
-  const delay = dead ? undefined : retryDelayMs(job.opts, task.deliveries);
-  await task.nack({ reason, dead, ...(delay !== undefined && { delay }) });
-  job.attemptsMade++;
   job.failedReason = message;
-  job.delay = delay ?? 0;
+  // Each retry would repeat the work up to a refusal, and then meet it again.
+  const isFinal =
+    task.isLast || isUnrecoverable(error) || isRefusal(error) || (hadAttempts && !hasAttempts);
+  const delay = isFinal ? noRetry : await backoffOf(worker, job, error);
+  const dead = delay === noRetry;
+  await task.nack({ reason, dead, ...(!dead && delay !== undefined && { delay }) });
+  job.attemptsMade++;
+  job.delay = Math.max(0, delay ?? 0);
   if (stack !== undefined) job.stacktrace.push(stack);
+  limitStacktrace(job);
   if (dead) job.finishedOn = Date.now();
+  emit("failed", job, error, "active");
+}
+
+/** The delay before the next attempt, or `noRetry`. A missing or failing strategy ends the job. */
+async function backoffOf(
+  { opts, emit }: Processing,
+  job: Job,
+  error: unknown,
+): Promise<number | undefined> {
+  const backoff = job.opts.backoff as BackoffOptions | undefined;
+  if (!backoff) return undefined;
+  const attemptsMade = job.attemptsMade + 1;
+  if (!isCustom(backoff)) return retryDelayMs(backoff, attemptsMade);
+  try {
+    const strategy = opts.settings?.backoffStrategy;
+    if (typeof strategy !== "function")
+      throw badValue(
+        "settings.backoffStrategy",
+        strategy,
+        `a function, since job ${job.id} has the backoff type ${shown(backoff.type)}`,
+      );
+    const delay = await strategy(attemptsMade, backoff.type, error as Error, job);
+    return delay === noRetry
+      ? delay
+      : clamped(delay || 0, "the result of backoffStrategy", 0, limits.delayMaxMs);
+  } catch (problem) {
+    emit("error", problem);
+    return noRetry;
+  }
 }
 
 /** The work is done, so the job completes without a return value that is too large. */

@@ -1,20 +1,18 @@
 /** What Queue, Worker and QueueEvents share: their queue, their options, and typed events. */
 import { EventEmitter } from "node:events";
 import { hasCode } from "../base/errors.ts";
-import type { Truba } from "../client/truba.ts";
+import { type Binding, binding, loggerOf } from "./binding.ts";
 import { JobStore } from "./job-store.ts";
-import type { RedisPlaces } from "./redis-places.ts";
-import { checkOptions, defineRefusals, notSupported, refusedMembers, ways } from "./refusals.ts";
+import {
+  defineRefusals,
+  isOn,
+  notSupported,
+  refusedMembers,
+  refuseOptions,
+  ways,
+} from "./refusals.ts";
 import { type QueueBaseOptions, redisOptions } from "./option-types.ts";
 import type { Untyped } from "./untyped.ts";
-
-/** The static member in which `withTruba` gives a class its {@link Binding}. */
-export const binding = Symbol("binding");
-
-export interface Binding {
-  readonly db: Promise<Truba>;
-  readonly places: RedisPlaces;
-}
 
 /** Programs pass one object to all three classes, and each reads its own options. */
 const optionNames = [
@@ -26,8 +24,14 @@ const optionNames = [
   "maxStalledCount",
   "name",
   "prefix",
+  "settings",
   "streams",
   ...redisOptions,
+  // These concern only `getMetrics` and sandboxed processors, which are refused.
+  "metrics",
+  "useWorkerThreads",
+  "workerForkOptions",
+  "workerThreadsOptions",
   // NestJS passes its own options along.
   "configKey",
   "extraOptions",
@@ -38,6 +42,13 @@ const optionNames = [
   "processors",
 ];
 
+/** What a class would have to act on, but cannot. */
+interface Refused {
+  readonly options?: readonly string[];
+  /** A listener for one of these would wait for ever, so adding it throws. */
+  readonly events: readonly string[];
+}
+
 type Listener = (...values: Untyped[]) => void;
 
 export abstract class QueueBase<
@@ -45,7 +56,7 @@ export abstract class QueueBase<
   Events extends Record<keyof Events, Listener>,
 > extends EventEmitter {
   static {
-    defineRefusals(this.prototype, refusedMembers.base);
+    defineRefusals(this.prototype, refusedMembers.base, loggerOf);
   }
 
   readonly name: string;
@@ -55,19 +66,27 @@ export abstract class QueueBase<
   closing: Promise<void> | undefined;
   protected readonly jobStore: JobStore;
 
-  /** A listener for one of `refusedEvents` would wait for ever, so adding it throws. */
-  constructor(name: string, opts: Options, refusedEvents: readonly string[] = []) {
+  constructor(name: string, opts: Options, refused: Refused) {
     super();
-    checkOptions(opts, optionNames, new.target.name);
-    const { db, places } = Reflect.get(new.target, binding) as Binding;
-    this.jobStore = new JobStore(db, name, opts);
+    const of = new.target.name;
+    const bound = Reflect.get(new.target, binding) as Binding;
+    const { places, logger } = bound;
+    this.jobStore = new JobStore(bound, name, opts);
     this.name = name;
     this.qualifiedName = this.jobStore.qualifiedName;
-    places.check(this.qualifiedName, opts.connection);
     this.opts = opts;
+    logger.watch(() => {
+      refuseOptions(opts, ["telemetry", ...(refused.options ?? [])], of);
+      const { settings = {} }: { settings?: object } = opts as object;
+      refuseOptions(settings, ["repeatStrategy", "repeatKeyHashAlgorithm"], "settings");
+      places.check(this.qualifiedName, opts.connection);
+    });
+    for (const option in opts)
+      if (!optionNames.includes(option) && isOn(opts, option))
+        logger.warnOnce(`truba/bullmq ignores the option ${option} of ${of}, as BullMQ does`);
     super.on("newListener", (event: string) => {
-      if (refusedEvents.includes(event))
-        throw notSupported(`the event ${event} of ${new.target.name}`, ways.events);
+      if (refused.events.includes(event))
+        throw logger.noted(notSupported(`the event ${event} of ${of}`, ways.events));
     });
   }
 
@@ -94,6 +113,11 @@ export abstract class QueueBase<
   /** Resolves when the database is open and has the queue. */
   async waitUntilReady(): Promise<void> {
     await this.jobStore.use(() => {});
+  }
+
+  /** There is no Redis client. Bull Board asks for one, and works without it. */
+  getBackend(): undefined {
+    return undefined;
   }
 
   /** The database stays open. */

@@ -45,7 +45,7 @@ export class QueueEvents<Result = Untyped> extends QueueBase<
   #from: { after?: number } = {};
 
   constructor(name: string, opts?: QueueEventsOptions) {
-    super(name, { ...opts }, refusedEvents);
+    super(name, { ...opts }, { options: ["lastEventId"], events: refusedEvents });
     if (opts?.autorun !== false) this.run().catch(this.reportError);
   }
 

@@ -1,9 +1,9 @@
 /** The methods of Queue that read jobs. */
-import { countJobs, forEach, listJobs, stateOf, typesOf } from "./job-lists.ts";
+import { countJobs, forEach, listRange, stateOf, typesOf } from "./job-lists.ts";
 import { listSchedules } from "./job-schedulers.ts";
 import { type Job, type JobOwner, storedJobOf } from "./job.ts";
 import { QueueBase } from "./queue-base.ts";
-import { notSupported, ways } from "./refusals.ts";
+import { ways } from "./refusals.ts";
 import type { JobState, JobType, QueueOptions } from "./option-types.ts";
 
 /** A Queue reports only the calls that were made on it. */
@@ -38,17 +38,43 @@ export abstract class QueueGetters<J extends Job> extends QueueBase<
   /** The range applies to each type, and includes `end`. A negative index counts from the end. */
   async getJobs(types?: JobType[] | JobType, start = 0, end = -1, asc = false): Promise<J[]> {
     const jobs = new Map<number, J>();
+    const wanted = typesOf(types);
+    if (wanted.includes("repeat"))
+      throw this.jobStore.refusal("the list of the type repeat", ways.schedulers);
     // A query string gives the range as text.
-    const stop = Math.trunc(end) + 1 || Infinity;
-    const count = start < 0 || end < 0 ? Infinity : stop;
-    for (const type of typesOf(types)) {
-      if (type === "repeat") throw notSupported("the list of the type repeat", ways.schedulers);
-      const listed = await this.jobStore.use((tasks) => listJobs(tasks, type, { count, asc }));
-      const read = await forEach(listed.slice(start, stop), ({ task }) => this.jobStore.find(task));
+    const range = { start: Math.trunc(start) || 0, stop: Math.trunc(end) + 1 || Infinity, asc };
+    const counts = await this.jobStore.use(countJobs);
+    for (const type of wanted) {
+      const total = counts[type] ?? 0;
+      const listed = await this.jobStore.use((tasks) =>
+        listRange(tasks, type, { ...range, total }),
+      );
+      const read = await forEach(listed, ({ task }) => this.jobStore.find(task));
       for (const found of read)
         if (found !== undefined) jobs.set(found.task, storedJobOf(this.jobOwner, found) as J);
     }
     return [...jobs.values()];
+  }
+
+  /** No lines are stored: `job.log` passes them to the logger. */
+  async getJobLogs(
+    _jobId: string,
+    ..._range: [start?: number, end?: number, asc?: boolean]
+  ): Promise<{ logs: string[]; count: number }> {
+    this.jobStore.logger.warnOnce(
+      "getJobLogs of truba/bullmq is always empty; job.log writes to the logger of open() or connect(), at the level info",
+    );
+    return { logs: [], count: 0 };
+  }
+
+  async getGlobalConcurrency(): Promise<number | null> {
+    return (await this.jobStore.use((tasks) => tasks.stats())).concurrency ?? null;
+  }
+
+  /** Only for a queue without a `limiter`, for which BullMQ answers -2. Bull Board asks for it. */
+  async getRateLimitTtl(): Promise<number> {
+    if ((await this.jobStore.use((tasks) => tasks.stats())).rate === undefined) return -2;
+    throw this.jobStore.refusal("getRateLimitTtl of a queue with a limiter", ways.stats);
   }
 
   getActive(start?: number, end?: number): Promise<J[]> {
@@ -78,7 +104,9 @@ export abstract class QueueGetters<J extends Job> extends QueueBase<
   async getJobCounts(...types: JobType[]): Promise<{ [type: string]: number }> {
     const counts = await this.jobStore.use(countJobs);
     if (types.includes("repeat")) counts.repeat = await this.getJobSchedulersCount();
-    return Object.fromEntries(typesOf(types).map((type) => [type, counts[type] ?? 0]));
+    const wanted = Object.fromEntries(typesOf(types).map((type) => [type, counts[type] ?? 0]));
+    // Programs for BullMQ 5 add `paused` to their sums. Those for version 6 must not see it listed.
+    return "paused" in wanted ? wanted : Object.defineProperty(wanted, "paused", { value: 0 });
   }
 
   async getJobSchedulersCount(): Promise<number> {
@@ -103,7 +131,7 @@ export abstract class QueueGetters<J extends Job> extends QueueBase<
 
   async getDelayedCount(timestamp?: never): Promise<number> {
     if (timestamp !== undefined)
-      throw notSupported("a timestamp of getDelayedCount", "filter queue.getDelayed()");
+      throw this.jobStore.refusal("a timestamp of getDelayedCount", "filter queue.getDelayed()");
     return this.getJobCountByTypes("delayed");
   }
 

@@ -1,48 +1,76 @@
 /** Adds and manages the jobs of a queue. */
 import { limits } from "../base/limits.ts";
+import { present, without } from "../base/present.ts";
+import type { TaskOptions } from "../client/queues/queue-options.ts";
+import type { ScheduleOptions } from "../client/schedules.ts";
 import type { Pushed } from "../protocol/results/queue-results.ts";
+import { loggerOf } from "./binding.ts";
 import { activeJobs } from "./job-errors.ts";
 import { forEach, lastChangeMs, listJobs } from "./job-lists.ts";
-import { clamped, mergedOptions, taskOptionsOf } from "./job-options.ts";
+import { clamped, dataText, mergedOptions, taskOptionsOf } from "./job-options.ts";
 import {
   dueJobTest,
   getScheduler,
-  getSchedulers,
+  getSchedules,
   listSchedules,
   removeScheduler,
   restoreFirstJobs,
+  schedulerOf,
   upsertScheduler,
 } from "./job-schedulers.ts";
 import { idOf, type Tasks } from "./job-store.ts";
-import { Job, removeJob } from "./job.ts";
+import { Job, logLine, maybeMove, removeJob } from "./job.ts";
 import { QueueGetters } from "./queue-getters.ts";
-import { checkOptions, defineRefusals, notSupported, refusedMembers, ways } from "./refusals.ts";
+import { checkOptions, defineRefusals, refusedMembers, renamedRefusal, ways } from "./refusals.ts";
+import { timingOf } from "./repeat-options.ts";
+import { hashedKey, repeatableOf, repeatKeyOf, repeatTimingOf } from "./repeatable-jobs.ts";
 import type {
   JobSchedulerJson,
   JobSchedulerTemplateOptions,
   JobsOptions,
   JobType,
   QueueOptions,
+  RepeatableJob,
   RepeatOptions,
 } from "./option-types.ts";
 import type { Untyped } from "./untyped.ts";
 
+/** The type of a job, by its fields, so that BullMQ's own class is one too. */
+type AnyJob = Pick<
+  Job<Untyped, Untyped, Untyped>,
+  "data" | "returnvalue" | "name" | "attemptsMade"
+>;
+
+/**
+ * The field of a job type, or else `Otherwise`. In this form, generic code can still use a
+ * `Queue<T>` as a queue of `T`.
+ */
+type FieldOf<Given, Field extends keyof AnyJob, Otherwise> = 0 extends 1 & Given
+  ? Otherwise
+  : [Given] extends [AnyJob]
+    ? Extract<Given, AnyJob>[Field]
+    : Otherwise;
+
+/** Its first type is that of the data, or that of its jobs. The last three follow from the others. */
 export class Queue<
-  Data = Untyped,
-  Result = Untyped,
-  Name extends string = string,
+  DataOrJob = Untyped,
+  GivenResult = Untyped,
+  GivenName extends string = string,
+  Data = FieldOf<DataOrJob, "data", DataOrJob>,
+  Result = FieldOf<DataOrJob, "returnvalue", GivenResult>,
+  Name extends string = FieldOf<DataOrJob, "name", GivenName>,
 > extends QueueGetters<Job<Data, Result, Name>> {
   static {
-    defineRefusals(this.prototype, refusedMembers.queue);
+    defineRefusals(this.prototype, refusedMembers.queue, loggerOf);
   }
 
   jobsOpts: JobsOptions;
 
   constructor(name: string, opts?: QueueOptions) {
-    super(name, { ...opts }, ["progress"]);
+    super(name, { ...opts }, { events: ["progress"] });
     this.jobsOpts = opts?.defaultJobOptions ?? {};
     // A refusal should come at the program's start, not with its first job.
-    taskOptionsOf(undefined, mergedOptions(this.jobsOpts));
+    this.#taskOptionsOf({ name: "", opts: mergedOptions(this.jobsOpts) });
     this.waitUntilReady().catch(this.reportError);
   }
 
@@ -50,10 +78,20 @@ export class Queue<
     return { ...this.jobsOpts };
   }
 
+  /** By this, Bull Board recognizes a queue of BullMQ. */
+  get metaValues(): Record<string, string | number> {
+    return { version: "bullmq:truba" };
+  }
+
   /** Resolves when the job is durable. For a duplicate, the result has the earlier job's id. */
   async add(name: Name, data: Data, opts?: JobsOptions): Promise<Job<Data, Result, Name>> {
+    if (opts?.repeat) {
+      const repeat = { ...opts.repeat, ...present({ jobId: opts.jobId }) };
+      const template = { name, data, opts: without(opts, "repeat") };
+      return this.#upsert(repeatKeyOf(name, repeat), repeat, template, repeatTimingOf);
+    }
     const job = this.#newJob(name, data, opts);
-    const options = taskOptionsOf(name, job.opts);
+    const options = this.#taskOptionsOf(job);
     const value = dataText(data);
     job.id = await this.#idOf(job, await this.#push([job], (tasks) => tasks.push(value, options)));
     this.emit("waiting", job);
@@ -67,7 +105,7 @@ export class Queue<
     const jobs = items.map(({ name, data, opts }) => this.#newJob(name, data, opts));
     const each = jobs.map((job) => ({
       value: dataText(job.data),
-      ...taskOptionsOf(job.name, job.opts),
+      ...this.#taskOptionsOf(job),
     }));
     const pushed = await this.#push(jobs, (tasks) => tasks.pushEach(each));
     for (const [index, job] of jobs.entries())
@@ -83,10 +121,7 @@ export class Queue<
   ): Promise<Job<Data, Result, Name>> {
     const name = template?.name ?? (`${id as string | number}` as Name);
     const data = template?.data ?? ({} as Data);
-    const opts = mergedOptions(this.jobsOpts, template?.opts);
-    const given = { repeat: { ...repeat }, name, value: dataText(data), opts };
-    const next = await this.#onScheduler(id, (tasks, key) => upsertScheduler(tasks, key, given));
-    return Object.assign(new Job<Data, Result, Name>(this.jobOwner, name, data, next.opts), next);
+    return this.#upsert(id, { ...repeat }, { name, data, opts: template?.opts ?? {} }, timingOf);
   }
 
   getJobScheduler(id: string): Promise<JobSchedulerJson<Data> | undefined> {
@@ -94,13 +129,47 @@ export class Queue<
   }
 
   /** By the due time of their next jobs, by default the latest first. */
-  getJobSchedulers(start = 0, end = -1, asc = false): Promise<JobSchedulerJson<Data>[]> {
-    return this.jobStore.use((tasks) => getSchedulers(tasks, { start, end, asc }));
+  async getJobSchedulers(start = 0, end = -1, asc = false): Promise<JobSchedulerJson<Data>[]> {
+    const found = await this.jobStore.use((tasks) => getSchedules(tasks, { start, end, asc }));
+    return found.map(schedulerOf);
   }
 
   /** False if there is no such scheduler. */
   removeJobScheduler(id: string): Promise<boolean> {
     return this.#onScheduler(id, removeScheduler);
+  }
+
+  /** Like {@link getJobSchedulers}, with the fields of BullMQ 5. */
+  async getRepeatableJobs(start = 0, end = -1, asc = false): Promise<RepeatableJob[]> {
+    const found = await this.jobStore.use((tasks) => getSchedules(tasks, { start, end, asc }));
+    return found.map(repeatableOf);
+  }
+
+  /** Takes the name and the options that the job was added with. */
+  removeRepeatable(name: Name, repeat: RepeatOptions, jobId?: string): Promise<boolean> {
+    const key = repeatKeyOf(name, { ...repeat, ...present({ jobId }) });
+    return this.#onScheduler(key, removeScheduler);
+  }
+
+  async removeRepeatableByKey(key: string): Promise<boolean> {
+    const keys = [key, hashedKey(key)];
+    const removed = await Promise.all(keys.map((each) => this.#onScheduler(each, removeScheduler)));
+    return removed.includes(true);
+  }
+
+  /** Limits the running jobs of all workers together. */
+  async setGlobalConcurrency(concurrency: number): Promise<void> {
+    const max = clamped(concurrency, "concurrency", -Infinity, limits.queueSizeMaxCount);
+    await this.jobStore.use((tasks) => tasks.alter({ concurrency: max }));
+  }
+
+  async removeGlobalConcurrency(): Promise<void> {
+    await this.jobStore.use((tasks) => tasks.alter({ concurrency: null }));
+  }
+
+  /** Like `job.log`. */
+  addJobLog(jobId: string, line: string, _keepLogs?: number): Promise<number> {
+    return logLine(this.jobStore, jobId, line);
   }
 
   /** Resolves with 0 if the job is running, and otherwise with 1. */
@@ -164,9 +233,9 @@ export class Queue<
   async retryJobs(
     options: { count?: number; state?: "failed"; timestamp?: number } = {},
   ): Promise<void> {
-    checkOptions(options, ["count", "state", "timestamp"], "retryJobs");
+    this.#checkOptions(options, ["count", "state", "timestamp"], "retryJobs");
     const { state = "failed", timestamp = Infinity } = options;
-    if (state !== "failed") throw notSupported("a retry of completed jobs", ways.addAgain);
+    if (state !== "failed") throw this.jobStore.refusal("a retry of completed jobs", ways.addAgain);
     const retry = async (tasks: Tasks): Promise<void> => {
       // The list is complete first, so that a job that fails again meanwhile is not retried twice.
       const listed = await listJobs(tasks, state, {
@@ -179,9 +248,18 @@ export class Queue<
     await this.jobStore.use((tasks) => this.jobStore.order.move(() => retry(tasks)));
   }
 
+  /** Like `promote` of each delayed job. */
+  async promoteJobs(_options?: { count?: number }): Promise<void> {
+    const promote = async (tasks: Tasks): Promise<void> => {
+      const listed = await listJobs(tasks, "delayed", { count: Infinity, asc: true });
+      await forEach(listed, ({ task }) => maybeMove(tasks, task, { state: "delayed", delay: 0 }));
+    };
+    await this.jobStore.use((tasks) => this.jobStore.order.move(() => promote(tasks)));
+  }
+
   /** Deletes the queue with its jobs and schedulers. Without `force`, a running job only pauses it. */
   async obliterate(options: { force?: boolean; count?: number } = {}): Promise<void> {
-    checkOptions(options, ["force", "count"], "obliterate");
+    this.#checkOptions(options, ["force", "count"], "obliterate");
     const { jobStore } = this;
     const obliterate = async (tasks: Tasks): Promise<void> => {
       await tasks.pause();
@@ -204,6 +282,31 @@ export class Queue<
     const job = new Job<Data, Result, Name>(this.jobOwner, name, data, merged);
     job.delay = merged.delay ?? 0;
     return job;
+  }
+
+  #taskOptionsOf({ name, opts }: Pick<Job, "name" | "opts">): TaskOptions {
+    return this.jobStore.logger.watch(() => taskOptionsOf(name, opts));
+  }
+
+  #checkOptions(given: object, accepted: readonly string[], of: string): void {
+    this.jobStore.logger.watch(() => checkOptions(given, accepted, of));
+  }
+
+  async #upsert(
+    id: string,
+    repeat: RepeatOptions,
+    { name, data, opts }: { name: Name; data: Data; opts: JobsOptions },
+    timingFor: (repeat: RepeatOptions) => ScheduleOptions,
+  ): Promise<Job<Data, Result, Name>> {
+    const timing = this.jobStore.logger.watch(() => timingFor(repeat));
+    const merged = mergedOptions(this.jobsOpts, opts);
+    const given = { repeat, timing, name, value: dataText(data), opts: merged };
+    const next = await this.#onScheduler(id, (tasks, key) =>
+      upsertScheduler(tasks, key, given).catch((error: unknown) => {
+        throw renamedRefusal(error, "truba/bullmq's repeat.every");
+      }),
+    );
+    return Object.assign(new Job<Data, Result, Name>(this.jobOwner, name, data, next.opts), next);
   }
 
   #onScheduler<T>(id: string | number, call: (tasks: Tasks, id: string) => Promise<T>): Promise<T> {
@@ -242,8 +345,4 @@ async function removeJobs(
     async (each) => !isNewDueJob(each) && tasks.cancel(each.task, { state: each.state }),
   );
   return listed.filter((_, index) => wasRemoved[index]).map(idOf);
-}
-
-function dataText(data: unknown): string {
-  return JSON.stringify(data) ?? "{}";
 }

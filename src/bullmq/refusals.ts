@@ -1,5 +1,6 @@
 /** What BullMQ has and this front refuses, each with Truba's way to do it. */
-import { TrubaError } from "../base/errors.ts";
+import { hasCode, TrubaError } from "../base/errors.ts";
+import type { JobLogger } from "./job-logger.ts";
 
 const taskOfJob = "where task is Number(job.id), or { key: jobId }";
 const jsonQueue = "db.queue(name, { schema: json() })";
@@ -8,17 +9,15 @@ export const ways = {
   flows: "use a workflow that awaits a ctx.task for each child",
   sandboxes: "pass a function, and start a worker thread or a process in it",
   manual: `use ${jsonQueue}.pop(), and ack, nack or extend its task`,
-  postpone: `use ${jsonQueue}.work(), whose tasks have nack({ delay, uncounted: true })`,
+  postpone: "call job.moveToDelayed() in the processor, and then throw a DelayedError",
   events: "use the events of the Worker, or db.queue(name).events()",
   addAgain: "remove the job, and add it again",
   redis: "there is no Redis; use db.queue(name) for the queue, and db.records() for other data",
-  logs: "use your own logger, or job.updateProgress()",
   metrics: "use the node's /metrics, or the console",
   tracing: "pass the option opentelemetry to open() or connect()",
-  alter: "use db.queue(name).alter({ concurrency, rate })",
+  alter: "use db.queue(name).alter({ rate }), or the limiter of a Worker",
   stats: "use db.queue(name).stats()",
   keys: `use ${jsonQueue}.push(data, { key, ifExists }), and task or cancel with that key`,
-  move: `use db.queue(name).move(task, { delay, priority }), ${taskOfJob}`,
   schedulers: "use upsertJobScheduler, getJobSchedulers and removeJobScheduler of the Queue",
   automatic: "leave it out, since Truba does that by itself",
   progress: "call job.updateProgress() in the job's processor, or use db.records()",
@@ -30,28 +29,22 @@ type Refusals = readonly (readonly [way: string, names: string])[];
 /** A member's name ends in `()` if it is a method, and in `!` if that returns no promise. */
 export const refusedMembers = {
   base: [
-    [ways.redis, "client backend keys redisVersion databaseType getBackend! toKey!"],
+    [ways.redis, "client backend scripts keys redisVersion databaseType toKey!"],
     [ways.tracing, "trace()"],
     [ways.schedulers, "jobScheduler repeat"],
     [ways.postpone, "rateLimit()"],
   ],
   queue: [
-    ["Bull Board and similar tools need Redis, so use Truba's console", "metaValues"],
     [ways.redis, "token getVersion() getRanges() removeDeprecatedPriorityKey()"],
-    [ways.alter, "setGlobalConcurrency() removeGlobalConcurrency()"],
     [ways.alter, "setGlobalRateLimit() removeGlobalRateLimit() removeRateLimitKey()"],
-    [ways.stats, "getGlobalConcurrency() getGlobalRateLimit() getRateLimitTtl()"],
-    [ways.stats, "getMeta() isMaxed()"],
+    [ways.stats, "getGlobalRateLimit() getMeta() isMaxed()"],
     [ways.keys, "getDebounceJobId() getDeduplicationJobId()"],
     [ways.keys, "removeDebounceKey() removeDeduplicationKey()"],
-    [ways.schedulers, "getRepeatableJobs() removeRepeatable() removeRepeatableByKey()"],
-    [ways.logs, "addJobLog() getJobLogs()"],
     [ways.flows, "getDependencies() getWaitingChildren()"],
     [ways.metrics, "getMetrics() exportPrometheusMetrics() recordJobCountsMetric()"],
     [ways.metrics, "getWorkers() getWorkersCount() getQueueEvents()"],
     [ways.automatic, "trimEvents() removeOrphanedJobs()"],
     [ways.progress, "updateJobProgress()"],
-    ["call promote() on each job of queue.getDelayed()", "promoteJobs()"],
   ],
   worker: [
     [ways.manual, "getNextJob() processJob() extendJobLocks()"],
@@ -64,11 +57,7 @@ export const refusedMembers = {
   ],
   workerClass: [[ways.postpone, "RateLimitError!"]],
   job: [
-    ["keep changing data in db.records(), or in the steps of a workflow", "updateData()"],
-    [ways.logs, "log() clearLogs()"],
     [ways.manual, "moveToCompleted() moveToFailed() extendLock()"],
-    [ways.postpone, "moveToDelayed() moveToWait()"],
-    [ways.move, "changeDelay() changePriority()"],
     [ways.keys, "removeDeduplicationKey()"],
     [ways.flows, "getChildrenValues() getFailedChildrenValues() getIgnoredChildrenFailures()"],
     [ways.flows, "getDependencies() getDependenciesCount() moveToWaitingChildren()"],
@@ -79,22 +68,23 @@ export const refusedMembers = {
   ],
   jobClass: [
     ["use queue.add() or queue.addBulk()", "create() createBulk()"],
-    ["use queue.getJob()", "fromId() fromJSON! optsFromJSON!"],
-    [ways.logs, "addJobLog()"],
+    ["use queue.getJob()", "fromId() fromJSON! optsFromJSON! optsAsJSON!"],
+    ["use queue.addJobLog()", "addJobLog()"],
   ],
 } as const satisfies Record<string, Refusals>;
 
 const refusedOptions: Refusals = [
-  [ways.flows, "parent failParentOnFailure continueParentOnFailure"],
-  [ways.flows, "ignoreDependencyOnFailure removeDependencyOnFailure"],
-  [ways.sandboxes, "useWorkerThreads workerForkOptions workerThreadsOptions"],
-  [ways.schedulers, "repeat repeatJobKey prevMillis"],
-  [ways.logs, "keepLogs"],
-  [ways.metrics, "metrics"],
+  [ways.flows, "parent"],
+  ["pass it to queue.add()", "repeat"],
+  [ways.schedulers, "repeatJobKey prevMillis"],
+  ["use a pattern or every", "repeatStrategy"],
+  ["name a repeating job by repeat.key", "repeatKeyHashAlgorithm"],
+  [`use ${jsonQueue}.push(data, { group }), or workBatches()`, "group batch"],
+  ["end the processor by a timer of your own", "ttl"],
   [ways.tracing, "telemetry"],
   [ways.keys, "keepLastIfActive reschedule"],
   [ways.manual, "skipLockRenewal"],
-  [ways.automatic, "stackTraceLimit timestamp"],
+  [ways.automatic, "timestamp"],
   ["pass it together with resetAttemptsMade", "resetAttemptsStarted"],
   ["give the other jobs a priority, since jobs without one go first", "lifo"],
   ["call removeJobScheduler in the last job, or in a delayed one", "limit count endDate"],
@@ -104,7 +94,6 @@ const refusedOptions: Refusals = [
   ["use db.queue(name).alter({ maxPayload })", "sizeLimit"],
   ["put it into defaultJobOptions of the Queue", "removeOnComplete removeOnFail"],
   ["limit the runs with attempts and maxStalledCount", "maxStartedAttempts skipStalledCheck"],
-  ["use db.queue(name).work() with RetryLater, or db.queue(name).schedules", "settings"],
   ["use db.queue(name).events({ after })", "lastEventId"],
 ];
 
@@ -112,25 +101,60 @@ export function notSupported(what: string, way: string): TrubaError {
   return new TrubaError("NOTSUPPORTED", `truba/bullmq does not support ${what}; ${way}`);
 }
 
-/** Throws TrubaError NOTSUPPORTED for any other option that is turned on. */
-export function checkOptions(given: object, accepted: readonly string[], of: string): void {
-  for (const name in given) {
-    if (accepted.includes(name) || (Reflect.get(given, name) ?? false) === false) continue;
-    const [way] = refusedOptions.find(([, names]) => names.split(" ").includes(name)) ?? [];
-    throw notSupported(`the option ${name} of ${of}`, way ?? `it takes ${accepted.join(", ")}`);
-  }
+export function isRefusal(error: unknown): boolean {
+  return hasCode(error, "NOTSUPPORTED") && error.message.startsWith("truba/bullmq");
 }
 
-/** The members have no types, so the compiler finds their uses before they run. */
-export function defineRefusals(target: object, refusals: Refusals): void {
+/** The library's refusal at an older feature level names a setting that the program has not given. */
+export function renamedRefusal(error: unknown, subject: string): unknown {
+  if (!hasCode(error, "NOTSUPPORTED")) return error;
+  return new TrubaError(error.code, error.message.replace(/^.*(?= needs feature level)/, subject));
+}
+
+/** Throws TrubaError NOTSUPPORTED for any other option that is turned on. */
+export function checkOptions(given: object, accepted: readonly string[], of: string): void {
+  for (const name in given)
+    if (!accepted.includes(name) && isOn(given, name))
+      throw refusedOption(name, of, `it takes ${accepted.join(", ")}`);
+}
+
+/** Throws TrubaError NOTSUPPORTED if one of these options is turned on. */
+export function refuseOptions(given: object, refused: readonly string[], of: string): void {
+  for (const name in given)
+    if (refused.includes(name) && isOn(given, name)) throw refusedOption(name, of, "leave it out");
+}
+
+export function isOn(options: object, name: string): boolean {
+  return (Reflect.get(options, name) ?? false) !== false;
+}
+
+/**
+ * The members have no types, so the compiler finds their uses before they run. `loggerOf` gets the
+ * object and the first argument of a use.
+ */
+export function defineRefusals(
+  target: object,
+  refusals: Refusals,
+  loggerOf: (owner: object, first: unknown) => JobLogger | undefined,
+): void {
   for (const [way, names] of refusals)
     for (const marked of names.split(" ")) {
       const name = marked.replace(/\W+$/, "");
-      const refuse = (): never => {
-        throw notSupported(name, way);
+      const refuse = function (this: object, first?: unknown): never {
+        const refusal = notSupported(name, way);
+        loggerOf(this, first)?.noted(refusal);
+        throw refusal;
       };
-      const value = marked.endsWith("!") ? refuse : async () => refuse();
+      const reject = async function (this: object, first?: unknown) {
+        refuse.call(this, first);
+      };
+      const value = marked.endsWith("!") ? refuse : reject;
       const member = name === marked ? { get: refuse } : { value, writable: true };
       Object.defineProperty(target, name, { ...member, configurable: true });
     }
+}
+
+function refusedOption(name: string, of: string, otherWay: string): TrubaError {
+  const [way] = refusedOptions.find(([, names]) => names.split(" ").includes(name)) ?? [];
+  return notSupported(`the option ${name} of ${of}`, way ?? otherWay);
 }

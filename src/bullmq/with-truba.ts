@@ -1,17 +1,36 @@
 /** Binds BullMQ's classes to a database. */
+import { must } from "../base/assert.ts";
 import type { Truba } from "../client/truba.ts";
-import { UnrecoverableError } from "./job-errors.ts";
+import { type Binding, binding, loggerOf } from "./binding.ts";
+import {
+  DelayedError,
+  RateLimitError,
+  UnrecoverableError,
+  WaitingChildrenError,
+  WaitingError,
+} from "./job-errors.ts";
+import { JobLogger } from "./job-logger.ts";
 import { badValue } from "./job-options.ts";
 import { Job } from "./job.ts";
-import { type Binding, binding } from "./queue-base.ts";
 import { QueueEvents } from "./queue-events.ts";
+import { MetricsTime } from "./option-types.ts";
 import { Queue } from "./queue.ts";
 import { RedisPlaces } from "./redis-places.ts";
 import { notSupported, ways } from "./refusals.ts";
 import { Worker } from "./worker.ts";
 
 /** What a program would import from `bullmq`. */
-export interface BullMq {
+export interface BullMq extends Classes {
+  readonly DelayedError: typeof DelayedError;
+  readonly WaitingError: typeof WaitingError;
+  /** A job that throws one of these two fails with NOTSUPPORTED. */
+  readonly RateLimitError: typeof RateLimitError;
+  readonly WaitingChildrenError: typeof WaitingChildrenError;
+  readonly MetricsTime: typeof MetricsTime;
+}
+
+/** What every version of BullMQ exports. */
+interface Classes {
   readonly Queue: typeof Queue;
   readonly Worker: typeof Worker;
   readonly QueueEvents: typeof QueueEvents;
@@ -32,20 +51,26 @@ export function withTruba(db: Truba | PromiseLike<Truba>): BullMq;
  * compiler then also accepts the methods that throw NOTSUPPORTED.
  * @example export const { Queue, Worker } = withTruba<typeof import("bullmq")>(db);
  */
-export function withTruba<Module extends Record<keyof BullMq, unknown>>(
+export function withTruba<Module extends Record<keyof Classes, unknown>>(
   db: Truba | PromiseLike<Truba>,
-): Pick<Module, keyof BullMq>;
+): Pick<Module, keyof Classes | (keyof BullMq & keyof Module)>;
 export function withTruba(db: Truba | PromiseLike<Truba>): BullMq {
   if (!("queue" in Object(db) || "then" in Object(db)))
     throw badValue("the database of withTruba", db, "the result of open() or connect()");
-  const opened = { db: Promise.resolve(db), places: new RedisPlaces() };
+  const promise = Promise.resolve(db);
+  const opened = { db: promise, places: new RedisPlaces(), logger: new JobLogger(promise) };
   return {
     Queue: bound(Queue, "Queue", opened),
     Worker: bound(Worker, "Worker", opened),
     QueueEvents: bound(QueueEvents, "QueueEvents", opened),
     Job,
     UnrecoverableError,
-    FlowProducer: FlowProducer as unknown as BullMq["FlowProducer"],
+    DelayedError,
+    WaitingError,
+    RateLimitError,
+    WaitingChildrenError,
+    MetricsTime,
+    FlowProducer: bound(FlowProducer, "FlowProducer", opened) as unknown as BullMq["FlowProducer"],
   };
 }
 
@@ -55,5 +80,5 @@ function bound<Class>(Base: Class, name: string, to: Binding): Class {
 }
 
 function FlowProducer(): never {
-  throw notSupported("FlowProducer", ways.flows);
+  throw must(loggerOf(new.target)).noted(notSupported("FlowProducer", ways.flows));
 }

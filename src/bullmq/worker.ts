@@ -8,6 +8,7 @@ import { present } from "../base/present.ts";
 import type { SeenTask } from "../client/queues/seen-task.ts";
 import type { Worker as NativeWorker } from "../client/queues/worker.ts";
 import { saysTooManyLosses } from "../protocol/reason.ts";
+import { loggerOf } from "./binding.ts";
 import { alreadyRunning } from "./job-errors.ts";
 import { keepRunning } from "./keep-running.ts";
 import {
@@ -18,7 +19,7 @@ import {
   type WorkerListener,
 } from "./processing.ts";
 import { QueueBase } from "./queue-base.ts";
-import { defineRefusals, notSupported, refusedMembers, ways } from "./refusals.ts";
+import { defineRefusals, refusedMembers, ways } from "./refusals.ts";
 import { settingsCheckMs, SharedSettings } from "./shared-settings.ts";
 import type { WorkerOptions } from "./option-types.ts";
 import type { Untyped } from "./untyped.ts";
@@ -30,6 +31,15 @@ import {
 } from "./worker-options.ts";
 
 const deliveryMs = 100;
+const refused = {
+  options: [
+    ...["maxStartedAttempts", "removeOnComplete", "removeOnFail"],
+    ...["skipLockRenewal", "skipStalledCheck"],
+    // BullMQ Pro has these.
+    ...["batch", "group", "ttl"],
+  ],
+  events: ["lockRenewalFailed", "locksRenewed"],
+};
 
 export class Worker<
   Data = Untyped,
@@ -37,8 +47,8 @@ export class Worker<
   Name extends string = string,
 > extends QueueBase<WorkerOptions, WorkerListener<Data, Result, Name>> {
   static {
-    defineRefusals(this.prototype, refusedMembers.worker);
-    defineRefusals(this, refusedMembers.workerClass);
+    defineRefusals(this.prototype, refusedMembers.worker, loggerOf);
+    defineRefusals(this, refusedMembers.workerClass, loggerOf);
   }
 
   readonly id: string = randomUUID();
@@ -59,13 +69,12 @@ export class Worker<
   #drainChecks = 0;
 
   constructor(name: string, processor: Processor<Data, Result, Name>, opts?: WorkerOptions) {
-    super(name, { ...workerDefaults, ...present(opts ?? {}) }, [
-      "lockRenewalFailed",
-      "locksRenewed",
-    ]);
-    if (!processor) throw notSupported("a Worker without a processor", ways.manual);
-    if (typeof processor !== "function") throw notSupported("sandboxed processors", ways.sandboxes);
-    this.#settings = settingsOf(this.opts);
+    super(name, { ...workerDefaults, ...present(opts ?? {}) }, refused);
+    const store = this.jobStore;
+    if (!processor) throw store.refusal("a Worker without a processor", ways.manual);
+    if (typeof processor !== "function")
+      throw store.refusal("sandboxed processors", ways.sandboxes);
+    this.#settings = store.logger.watch(() => settingsOf(this.opts));
     this.#shared = new SharedSettings(this.jobStore, this.#settings);
     this.#concurrency = checkedConcurrency(this.opts.concurrency);
     this.#processing = {

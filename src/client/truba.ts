@@ -4,6 +4,7 @@ import { nextTurn } from "../base/time/clock.ts";
 import { TrubaError } from "../base/errors.ts";
 import type { Json } from "../base/json.ts";
 import { limits } from "../base/limits.ts";
+import type { Logger } from "../base/logger.ts";
 import { present } from "../base/present.ts";
 import { HeldSet } from "../base/time/process-hold.ts";
 import { guardMethods } from "../base/surplus-arguments.ts";
@@ -135,6 +136,11 @@ export class Truba implements AsyncDisposable {
       if ("queue" in notice) this.#leaseKeepers.find(notice.queue)?.noticed(notice);
       else this.#sessionKeeper.noticed(notice);
     });
+  }
+
+  /** The `logger` of `open` or `connect`, or the default one. It never throws. */
+  get logger(): Logger {
+    return this.#caller.logger;
   }
 
   /**

@@ -10,17 +10,25 @@ export async function recordOf(scenario: Scenario, system: System): Promise<Obse
   if (failure !== undefined)
     throw new Error("the scenario does not reach its end", { cause: failure });
   assert.ok(observed.length > 0, "the scenario observes nothing");
-  return normalized(observed);
+  const { adapt = (value) => value } = system;
+  return normalized(observed.map(([label, value]) => [label, adapt(value)]));
 }
 
 /** Fails with the first differences, and the labels of the observations before them. */
 export async function assertObserves(
   scenario: Scenario,
   truba: System,
-  expected: readonly Observation[],
+  ...records: (readonly Observation[])[]
 ): Promise<void> {
   const { observed, failure } = await Stage.play(scenario, truba);
-  const actual = normalized(observed);
+  for (const expected of records) assertSame(expected, normalized(observed), failure);
+}
+
+function assertSame(
+  expected: readonly Observation[],
+  actual: Observation[],
+  failure: unknown,
+): void {
   const length = Math.max(actual.length, failure === undefined ? expected.length : 0);
   const found = Array.from({ length }, (_, at) =>
     differences(expected[at], actual[at], `"${expected[at]?.[0]}"`),

@@ -1,4 +1,5 @@
-/** Reads the members of classes and types from the declarations of the installed BullMQ. */
+/** Reads the members of classes and types from the declarations of BullMQ 5 and 6. */
+import assert from "node:assert/strict";
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { type Node, parseSync } from "oxc-parser";
@@ -14,19 +15,25 @@ export interface Declared {
   readonly isPublic: boolean;
 }
 
-const texts = ["classes", "interfaces", "types"].flatMap((name) => {
-  const folder = join(repository, "node_modules/bullmq/dist/esm", name);
-  const files = readdirSync(folder).filter((file) => file.endsWith(".d.ts"));
-  return files.map((file) => readFileSync(join(folder, file), "utf8"));
-});
+const versions = ["bullmq", "bullmq5"].map((installed) =>
+  ["classes", "interfaces", "types"].flatMap((name) => {
+    const folder = join(repository, "node_modules", installed, "dist/esm", name);
+    const files = readdirSync(folder).filter((file) => file.endsWith(".d.ts"));
+    return files.map((file) => readFileSync(join(folder, file), "utf8"));
+  }),
+);
 
-/** Includes inherited members, except those of Node's EventEmitter. */
+/** The members of both versions. Includes inherited ones, except those of Node's EventEmitter. */
 export function declaredIn(type: string): Declared[] {
+  const [latest = [], older = []] = versions.map((texts) => declaredAmong(texts, type));
+  assert.ok(latest.length + older.length > 0, `BullMQ does not declare ${type}`);
+  return [...latest, ...older.filter(({ name }) => latest.every((each) => each.name !== name))];
+}
+
+function declaredAmong(texts: string[], type: string): Declared[] {
   const start = new RegExp(`^export (declare class|interface|type) ${type}\\b`, "m");
-  const text = must(
-    texts.find((each) => start.test(each)),
-    `BullMQ does not declare ${type}`,
-  );
+  const text = texts.find((each) => start.test(each));
+  if (text === undefined) return [];
   const rest = text.slice(text.search(start));
   return membersOf(parseSync("a.d.ts", rest).program.body[0]);
 
@@ -43,7 +50,7 @@ export function declaredIn(type: string): Declared[] {
     const source = rest.slice(node.start, node.end);
     if (!("key" in node)) {
       const referred = must(/^(?:Omit<)?(\w+)/.exec(source)?.[1], source);
-      return referred === "EventEmitter" ? [] : declaredIn(referred);
+      return declaredAmong(texts, referred);
     }
     const name = rest.slice(node.key.start, node.key.end).replaceAll("'", "");
     const isCalled = ("kind" in node && node.kind === "method") || source.startsWith(`${name}: (`);

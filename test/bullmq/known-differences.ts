@@ -7,6 +7,8 @@ import { byName, clockPasses, hourMs, type Stage } from "./stage.ts";
 interface Difference {
   readonly play: (stage: Stage) => Promise<unknown>;
   readonly bullmq: unknown;
+  /** If it differs from that of version 6. */
+  readonly bullmq5?: unknown;
   readonly truba: unknown;
 }
 
@@ -118,6 +120,60 @@ export const knownDifferences: Readonly<Record<string, Difference>> = {
       statusOf([{ jobId: "a:b" }, { priority: -1 }].map((opts) => s.queue().add("a", 1, opts))),
     bullmq: ["rejected", "fulfilled"],
     truba: ["fulfilled", "rejected"],
+  },
+  "the highest priority is that of the earlier releases of version 5": {
+    play: (s) => statusOf([s.queue().add("a", 1, { priority: 2_097_152 })]),
+    bullmq: ["rejected"],
+    truba: ["fulfilled"],
+  },
+  "the jobs of a paused queue are waiting, as in version 6": {
+    async play(s) {
+      const queue = s.queue();
+      await queue.pause();
+      await queue.add("a", 1);
+      return queue.getJobCountByTypes("paused" as "wait");
+    },
+    bullmq: 0,
+    bullmq5: 1,
+    truba: 0,
+  },
+  "a job is moved only when its processor ends": {
+    async play(s) {
+      await s.queue().add("a", 1);
+      return new Promise((resolve) =>
+        s.worker(async (job, token) => {
+          await job.moveToDelayed(Date.now() + hourMs, token);
+          resolve(await job.getState());
+          throw new s.classes.DelayedError();
+        }),
+      );
+    },
+    bullmq: "delayed",
+    truba: "active",
+  },
+  "changePriority leaves the stored priority of a running job": {
+    play: async (s) => (await ended(s, (job) => job.changePriority({ priority: 3 }))).priority,
+    bullmq: 3,
+    truba: 0,
+  },
+  "after changeDelay, the stored delay still counts from the job's timestamp": {
+    async play(s) {
+      const queue = s.queue();
+      const job = await queue.add("a", 1, { jobId: "a", delay: 2 * hourMs });
+      await clockPasses(Date.now() + 5);
+      await job.changeDelay(hourMs);
+      return must(await queue.getJob("a")).delay > hourMs;
+    },
+    bullmq: false,
+    truba: true,
+  },
+  "log lines are not stored": {
+    async play(s) {
+      await ended(s, (job) => job.log("a line"));
+      return (await s.queue().getJobLogs("a")).logs;
+    },
+    bullmq: ["a line"],
+    truba: [],
   },
   "waitUntilFinished knows the end of a job that was removed at once": {
     async play(s) {

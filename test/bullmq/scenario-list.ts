@@ -2,6 +2,7 @@
 import { adding } from "./scenarios/adding.ts";
 import { deduplication } from "./scenarios/deduplication.ts";
 import { failing } from "./scenarios/failing.ts";
+import { moving } from "./scenarios/moving.ts";
 import { reading } from "./scenarios/reading.ts";
 import { removing } from "./scenarios/removing.ts";
 import { schedulers } from "./scenarios/schedulers.ts";
@@ -12,6 +13,7 @@ export const scenarios: Scenarios = {
   ...adding,
   ...deduplication,
   ...failing,
+  ...moving,
   ...reading,
   ...removing,
   ...schedulers,

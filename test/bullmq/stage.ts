@@ -12,7 +12,13 @@ import { type Observation, snapshot } from "./observation.ts";
 
 export type Classes = Pick<
   typeof bullmq,
-  "Queue" | "Worker" | "QueueEvents" | "Job" | "UnrecoverableError"
+  | "Queue"
+  | "Worker"
+  | "QueueEvents"
+  | "Job"
+  | "UnrecoverableError"
+  | "DelayedError"
+  | "WaitingError"
 >;
 
 /** BullMQ on Redis, or Truba on one engine. */
@@ -21,6 +27,8 @@ export interface System extends AsyncDisposable {
   readonly connection: bullmq.ConnectionOptions;
   /** BullMQ's QueueEvents is ready before it reads, and misses the events in between. */
   readonly untilListening?: (queue: string) => Promise<void>;
+  /** Removes the accepted differences of its version from an observed value. */
+  readonly adapt?: (value: unknown) => unknown;
 }
 
 export type Scenario = (stage: Stage) => Promise<void>;
@@ -78,6 +86,7 @@ export class Stage {
   readonly #gates: Gate[] = [];
   #nextEvent = new Gate();
   #areErrorsMuted = false;
+  #areEventsMuted = false;
 
   private constructor({ classes, connection, untilListening }: System) {
     this.#untilListening = untilListening;
@@ -127,6 +136,11 @@ export class Stage {
   /** Stops recording the event `error`. */
   muteErrors(): void {
     this.#areErrorsMuted = true;
+  }
+
+  /** Stops comparing events. They can still be awaited. */
+  muteEvents(): void {
+    this.#areEventsMuted = true;
   }
 
   /** A gate that opens at the end of the scenario at the latest. */
@@ -209,6 +223,7 @@ export class Stage {
   }
 
   #eventsByJob(): Observation[] {
+    if (this.#areEventsMuted) return [];
     const { compare } = new Intl.Collator("en", { numeric: true });
     return this.#events
       .toSorted((a, b) => compare(a.subject, b.subject))

@@ -13,15 +13,23 @@ export const members = {
     getActive getCompleted getFailed count getJobCounts getJobCountByTypes getCountsPerPriority
     getWaitingCount getPrioritizedCount getDelayedCount getActiveCount getCompletedCount
     getFailedCount getWaitingChildrenCount upsertJobScheduler getJobScheduler getJobSchedulers
-    getJobSchedulersCount removeJobScheduler`),
+    getJobSchedulersCount removeJobScheduler getRepeatableJobs removeRepeatable
+    removeRepeatableByKey setGlobalConcurrency getGlobalConcurrency removeGlobalConcurrency
+    promoteJobs addJobLog getJobLogs getRateLimitTtl metaValues`),
   Worker: words(`${shared} id concurrency run pause resume isPaused isRunning`),
   QueueEvents: words(`${shared} run`),
   Job: words(`${jobFields.join(" ")} toJSON updateProgress remove retry promote waitUntilFinished
-    getState isWaiting isDelayed isActive isCompleted isFailed isWaitingChildren`),
+    getState isWaiting isDelayed isActive isCompleted isFailed isWaitingChildren updateData log
+    clearLogs moveToDelayed moveToWait changeDelay changePriority`),
 };
 
-/** BullMQ sets these fields only for flows, or for the last moments of a stalled job. */
-export const unsetJobFields = words("parent parentKey deferredFailure");
+/** It returns nothing, for Bull Board, whose own test uses it. */
+export const emptyMembers = ["getBackend"];
+
+/** BullMQ sets these fields only for flows and `debounce`, or for its own use. */
+export const unsetJobFields = words(
+  "parent parentKey deferredFailure debounceId nextRepeatableJobId",
+);
 
 export const events = {
   Queue: words("waiting removed cleaned paused resumed error"),
@@ -33,10 +41,14 @@ export const events = {
 /** By the constructor, method or option that takes them. */
 export const options = {
   Queue: words("prefix defaultJobOptions streams"),
-  Worker: words("prefix name autorun concurrency limiter lockDuration maxStalledCount"),
+  Worker: words("prefix name autorun concurrency limiter lockDuration maxStalledCount settings"),
+  settings: words("backoffStrategy"),
   QueueEvents: words("prefix autorun"),
   limiter: words("max duration"),
-  add: words("jobId delay priority attempts backoff deduplication removeOnComplete removeOnFail"),
+  add: words(`jobId delay priority attempts backoff deduplication removeOnComplete removeOnFail
+    repeat stackTraceLimit`),
+  repeat: words("pattern every tz immediately key utc"),
+  changePriority: words("priority"),
   backoff: words("type delay jitter"),
   deduplication: words("id ttl extend replace"),
   removeOnComplete: words("age count"),
@@ -49,11 +61,14 @@ export const options = {
 
 const ofConnection = "connection blockingConnection skipVersionCheck skipWaitingForReady";
 
-/** Accepted without effect, because they only tune how BullMQ uses Redis. */
+/** Accepted without effect, because they change nothing about the run of a job. */
 export const ignoredOptions: Partial<typeof options> = {
-  Queue: words(`${ofConnection} skipMetasUpdate`),
+  Queue: words(`${ofConnection} skipMetasUpdate settings`),
   Worker: words(`${ofConnection} drainDelay lockRenewTime maximumRateLimitDelay runRetryDelay
-    stalledInterval`),
+    stalledInterval metrics useWorkerThreads workerForkOptions workerThreadsOptions`),
+  add: words(`keepLogs failParentOnFailure continueParentOnFailure ignoreDependencyOnFailure
+    removeDependencyOnFailure`),
+  repeat: ["jobId"],
   QueueEvents: words(`${ofConnection} blockingTimeout`),
   removeOnComplete: ["limit"],
   removeOnFail: ["limit"],

@@ -2,13 +2,16 @@
 import assert from "node:assert/strict";
 import { EventEmitter } from "node:events";
 import { after, before, suite, test } from "node:test";
+import { setImmediate } from "node:timers/promises";
 import * as bullmq from "bullmq";
+import { silentLogger } from "../../src/base/logger.ts";
 import { type BullMq, type Job, type Queue, withTruba } from "../../src/bullmq.ts";
 import { open, type Truba, TrubaError } from "../../src/index.ts";
 import { pluck } from "../support/checks.ts";
 import { type Declared, declaredIn } from "./declarations.ts";
 import { jobFields } from "./observation.ts";
 import {
+  emptyMembers,
   events,
   ignoredEvents,
   ignoredOptions,
@@ -17,7 +20,9 @@ import {
   unsetJobFields,
 } from "./supported-names.ts";
 
-/** A refusal counts only if it has an alternative. A list of the other options is none. */
+const warnings: string[] = [];
+
+/** A refusal counts only if it is logged once, and has an alternative other than a list of options. */
 async function answerOf(call: () => unknown): Promise<string> {
   let how = "throws";
   try {
@@ -27,13 +32,18 @@ async function answerOf(call: () => unknown): Promise<string> {
     return "accepts";
   } catch (error) {
     const isRefusal = error instanceof TrubaError && error.code === "NOTSUPPORTED";
-    return isRefusal && /; (?!it takes).{10}/.test(error.message) ? how : String(error);
+    if (!isRefusal || !/; (?!it takes|leave it out$).{10}/.test(error.message))
+      return String(error);
+    await setImmediate();
+    const count = warnings.filter((text) => text === error.message).length;
+    return count === 1 ? how : `is logged ${count} times`;
   }
 }
 
-function use(target: object, { name, kind }: Declared): unknown {
+/** The static methods of Job take a queue. */
+function use(target: object, { name, kind }: Declared, queue: Queue): unknown {
   const member: unknown = Reflect.get(target, name);
-  return kind === "value" ? member : Reflect.apply(member as () => unknown, target, []);
+  return kind === "value" ? member : Reflect.apply(member as () => unknown, target, [queue]);
 }
 
 function inheritedNames(prototype: object): string[] {
@@ -53,7 +63,8 @@ suite("the public names of BullMQ", () => {
   let made: Record<keyof typeof events, EventEmitter> & { Job: Job };
 
   before(async () => {
-    db = await open({ memory: true });
+    const logger = { ...silentLogger, warn: (_: object, text: string) => void warnings.push(text) };
+    db = await open({ memory: true, logger });
     front = withTruba(db);
     queue = new front.Queue("q");
     made = {
@@ -79,8 +90,8 @@ suite("the public names of BullMQ", () => {
         // A job gains fields during its life. The scenarios compare them.
         if (owner === "Job" && [...jobFields, ...unsetJobFields].includes(name)) continue;
         assert.ok(name in target, `${name} is undefined`);
-        if (!isStatic && members[owner].includes(name)) continue;
-        const answer = await answerOf(() => use(target, member));
+        if (!isStatic && [...members[owner], ...emptyMembers].includes(name)) continue;
+        const answer = await answerOf(() => use(target, member, queue));
         assert.equal(
           `${name} ${answer}`,
           `${name} ${kind === "async method" ? "rejects" : "throws"}`,
@@ -107,7 +118,10 @@ suite("the public names of BullMQ", () => {
     Worker: ["WorkerOptions", work],
     QueueEvents: ["QueueEventsOptions", (given) => new front.QueueEvents("q", given).close()],
     limiter: ["RateLimiterOptions", (limiter) => work({ limiter })],
-    add: ["JobSchedulerJobOptions", add],
+    settings: ["AdvancedOptions", (settings) => work({ settings })],
+    add: ["JobsOptions", add],
+    repeat: ["RepeatOptions", (given) => add({ repeat: { pattern: "0 0 1 1 *", ...given } })],
+    changePriority: [["priority", "lifo"], (given) => made.Job.changePriority(given)],
     backoff: ["BackoffOptions", (given) => add({ backoff: { type: "fixed", ...given } })],
     deduplication: [
       "DeduplicationOptions",
@@ -130,12 +144,21 @@ suite("the public names of BullMQ", () => {
       const [type, give] = takers[taker];
       const names = Array.isArray(type) ? type : pluck(declaredIn(type), "name");
       const ignored = ignoredOptions[taker] ?? [];
-      for (const name of [...options[taker], ...ignored]) assert.ok(names.includes(name), name);
+      // BullMQ 5 takes these two from the options of its cron parser.
+      for (const name of [...options[taker], ...ignored])
+        assert.ok([...names, "tz", "utc"].includes(name), name);
       for (const name of names.filter((each) => !options[taker].includes(each))) {
         const answer = `${name} ${await answerOf(() => give({ [name]: 1 }))}`;
         assert.match(answer, ignored.includes(name) ? /^\w+ accepts$/ : /^\w+ (throws|rejects)$/);
       }
-      await assert.rejects(async () => give({ unheardOf: 1 }), { code: "NOTSUPPORTED" });
+      const unknown = async () => give({ unheardOf: 1 });
+      if (taker === "add" || taker === "settings") return void (await unknown());
+      if (!(taker in events)) return assert.rejects(unknown, { code: "NOTSUPPORTED" });
+      await unknown().then(() => setImmediate());
+      assert.match(
+        String(warnings.at(-1)),
+        new RegExp(`ignores the option unheardOf of ${taker},`),
+      );
     });
 
   test("unsupported uses of supported names are refused, and add no job", async () => {
@@ -148,7 +171,16 @@ suite("the public names of BullMQ", () => {
       () => new front.Worker("q", null as never),
       () => new front.Queue("q", { defaultJobOptions: lifo }),
       () => queue.addBulk([{}, lifo].map((opts) => ({ name: "a", data: 1, opts }))),
-      () => add({ backoff: { type: "custom" } }),
+      () => queue.addBulk([{ name: "a", data: 1, opts: { repeat: { every: 1_000 } } }]),
+      () => add({ repeat: { every: 999 } }),
+      ...["limit", "startDate", "endDate"].map(
+        (name) => () => add({ repeat: { every: 1_000, [name]: 1 } }),
+      ),
+      () => add({ group: { id: "g" } }),
+      () => work({ group: {} }),
+      () => made.Job.updateData(2),
+      () => made.Job.moveToDelayed(0),
+      () => made.Job.moveToWait(),
       () => queue.retryJobs({ state: "completed" as never }),
       () => queue.getDelayedCount(1 as never),
       () => queue.getJobs("repeat"),

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { after, before, suite, test, type TestContext } from "node:test";
 import { DelayedError, RateLimitError, WaitingChildrenError, WaitingError } from "bullmq";
+import { silentLogger } from "../../src/base/logger.ts";
 import { type BullMq, type Worker, withTruba } from "../../src/bullmq.ts";
 import { Queue as NativeQueue } from "../../src/client/queues/queue.ts";
 import { open, type Truba, TrubaError } from "../../src/index.ts";
@@ -28,7 +29,9 @@ function manualIntervals(t: TestContext): (times: number) => Promise<void> {
 suite("truba/bullmq in trouble", { timeout: 60_000 }, () => {
   let db: Truba;
   let front: BullMq;
-  before(async () => (front = withTruba((db = await open({ memory: true })))));
+  before(
+    async () => (front = withTruba((db = await open({ memory: true, logger: silentLogger })))),
+  );
   after(() => db.close());
 
   const rateOf = async (name: string) => (await db.queue(name).stats()).rate;
@@ -158,15 +161,16 @@ suite("truba/bullmq in trouble", { timeout: 60_000 }, () => {
     }
   });
 
-  test("BullMQ's errors that move a job are refused, unlike others of their names", async () => {
+  test("BullMQ's errors for a job that was not moved are refused, unlike others of their names", async () => {
     const foreign = Object.assign(new Error("429"), { name: "RateLimitError" });
     const own = [DelayedError, RateLimitError, WaitingChildrenError, WaitingError];
     const errors = [foreign, ...own.map((Class) => new Class())];
     const worker = new front.Worker("thrown", (job) => Promise.reject(errors[job.data]));
     for (const [at, { name }] of errors.entries()) {
-      const job = await new front.Queue(worker.name).add("a", at);
-      const message = at === 0 ? "429" : new RegExp(`does not support ${name}; use`);
+      const job = await new front.Queue(worker.name).add("a", at, { attempts: 2 });
+      const message = at === 0 ? "429" : new RegExp(`does not support ${name}.*; (use|call) `);
       await assert.rejects(job.waitUntilFinished({}), { message });
+      assert.equal((await db.queue("thrown").task(Number(job.id)))?.deliveries, at === 0 ? 2 : 1);
     }
   });
 
@@ -203,6 +207,6 @@ suite("truba/bullmq in trouble", { timeout: 60_000 }, () => {
     const { mock } = t.mock.method(NativeQueue.prototype, "peek");
     assert.deepEqual(await queue.getPrioritized(), []);
     await queue.drain();
-    assert.deepEqual([mock.callCount(), await queue.count()], [1, 0]);
+    assert.deepEqual([mock.callCount(), await queue.count()], [0, 0]);
   });
 });

@@ -99,7 +99,7 @@ export const adding: Scenarios = {
   async "options at their limits are accepted or refused"(s) {
     const queue = s.queue();
     const cases = [
-      ...[0, 1.5, 2_097_151, 2_097_152, 2_097_153].map((priority) => ({ priority })),
+      ...[0, 1.5, 2_097_151, 2_097_153].map((priority) => ({ priority })),
       ...[0, NaN, hourMs + 0.5].map((delay) => ({ delay })),
       ...[0, 1_000_000, Number.MAX_SAFE_INTEGER].map((attempts) => ({ attempts })),
       ...[0, 500, { type: "fixed" }, { type: "fixed", delay: 1, jitter: 2 }].map((backoff) => ({

@@ -86,6 +86,35 @@ export const reading: Scenarios = {
     s.see("cleaned", [(await queue.clean(0, 0, "wait")).length, await queue.count()]);
   },
 
+  async "a range of a long list can be anywhere, also among jobs with priorities"(s) {
+    const queue = s.queue();
+    const opts = (data: number) => ({
+      priority: data % 2,
+      ...(data % 3 === 0 && { jobId: `j${data}` }),
+    });
+    await queue.addBulk(
+      Array.from({ length: 2_200 }, (_, data) => ({ name: "a", data, opts: opts(data) })),
+    );
+    for (const type of ["waiting", "prioritized"] as const)
+      for (const asc of [true, false])
+        for (const [start, end] of [
+          [-1, -1],
+          [-5, -3],
+          [1_097, -1],
+          [1_096, -2],
+          [-4, 1_097],
+          [1_098, 1_200],
+          [1_100, 1_101],
+          [-1_200, 1],
+          [-2, -3],
+          [50, 1_060],
+        ])
+          s.see(
+            `${type} ${start} ${end} ${asc}`,
+            pluck(await queue.getJobs(type, start, end, asc), "data"),
+          );
+  },
+
   async "a job with a jobId has no numeric id as well"(s) {
     const queue = s.queue();
     const [{ id = "" } = {}] = await queue.addBulk(

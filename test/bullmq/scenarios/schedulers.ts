@@ -111,7 +111,7 @@ export const schedulers: Scenarios = {
     const queue = s.queue();
     await queue.upsertJobScheduler("kept", { every: 1_000 });
     for (const id of ["removed", "changed"])
-      await queue.upsertJobScheduler(id, { pattern: "@secondly" });
+      await queue.upsertJobScheduler(id, { pattern: "* * * * * *" });
     await clockPasses(Date.now() + 2_100);
     await until(async () => (await queue.count()) >= 3);
     s.see("jobs", await queue.count());

@@ -311,7 +311,7 @@ suite("the package", { skip: notBuilt }, () => {
       })) {
         const flags = ["--no-experimental-require-module", `--input-type=${type}`];
         const { output } = runNode(folder, ...flags, "--eval", imports + oneJob);
-        assert.equal(output, "sum 3 true NOTSUPPORTED\n");
+        assert.match(output, /^sum 3 true NOTSUPPORTED\ntruba: .* the option lifo .*\n$/);
       }
     });
 

@@ -1,6 +1,6 @@
 /** Programs that use `truba/bullmq` from the installed package. */
 
-/** Needs `open`, `TrubaError` and `withTruba` in scope. Prints `sum 3 true NOTSUPPORTED`. */
+/** Needs `open`, `TrubaError` and `withTruba` in scope. Prints `sum 3 true NOTSUPPORTED`, and logs that refusal. */
 export const oneJob = `
 const db = open({ memory: true });
 const { Queue, Worker } = withTruba(db);
@@ -29,7 +29,7 @@ export type QueueEvents = bull.QueueEvents;
 
 const application = (classes: string, options = classes): string => `
 import { Queue, QueueEvents, UnrecoverableError, Worker } from "${classes}";
-import type { Job, JobState, Processor } from "${classes}";
+import type { Job, JobState, Processor, QueueBaseOptions } from "${classes}";
 import type { ConnectionOptions, JobsOptions, QueueOptions, WorkerOptions } from "${options}";
 
 export interface Mail { to: string }
@@ -68,6 +68,20 @@ export class LoggingWorker<Data> extends Worker<Data, void> {
   }
 }
 
+export const base: QueueBaseOptions = { connection };
+export const ofJobs: Queue<Job<Mail, string>> = new Queue<Job<Mail, string>>("jobs", base);
+export async function useJobs(): Promise<string> {
+  // @ts-expect-error the data is no Mail
+  await ofJobs.add("welcome", { to: 1 });
+  const job: Job<Mail, string> = await ofJobs.add("welcome", { to: "ann" });
+  return job.data.to + (await ofJobs.getFailed())[0]?.returnvalue.length;
+}
+export const backoff: WorkerOptions = {
+  connection,
+  metrics: { maxDataPoints: 60 },
+  settings: { backoffStrategy: (made, type, error, job) => made + String([type, error, job?.id]).length },
+};
+
 export async function use(queue: Queue<Mail, string>) {
   const job: Job<Mail, string> = await queue.add("welcome", { to: "ann" }, retries);
   const result: string = await job.waitUntilFinished(events);
@@ -82,10 +96,35 @@ export async function use(queue: Queue<Mail, string>) {
 }
 `;
 
+/** It compiled with 0.7.0, although it does not with BullMQ's own types. */
+const genericCode = `
+import { Queue, type Job, type JobsOptions } from "./own-types.js";
+export class Typed<T, R> extends Queue<T, R> {
+  override add(name: string, data: T, opts?: JobsOptions): Promise<Job<T, R>> {
+    return super.add(name, data, opts);
+  }
+}
+export async function first<T>(queue: Queue<T>, data: T): Promise<T | undefined> {
+  const job: Job<T> = await queue.add("a", data);
+  queue.on("waiting", (each: Job<T>) => void each);
+  const jobs: Job<T>[] = [job, ...(await queue.getWaiting())];
+  return jobs[0]?.data;
+}
+export const make = <T>(name: string): Queue<T> => new Queue<T>(name);
+export const widen = <T>(queue: Queue<T, string>): Queue => queue;
+export const loosen = <T>(queue: Queue<T>): Queue<unknown> => queue;
+export const inferred: Promise<number | undefined> = first(make<number>("n"), 1);
+export const result = async (queue: Queue<any, string>) =>
+  // @ts-expect-error the result is no number
+  (await queue.add("a", 1)).returnvalue.toFixed();
+export const union = (queue: Queue<{ a: 1 } | { b: 2 }>) => queue.add("a", { b: 2 });
+`;
+
 /** One typed application on BullMQ, on Truba, and on Truba with some or all of BullMQ's types. */
 export const typedBullMqFiles = {
   "own-types.ts": queuesFile("truba/bullmq", "withTruba"),
   "bullmq-types.ts": queuesFile("bullmq", "withTruba<typeof bull>"),
+  "generic.ts": genericCode,
   "on-bullmq.ts": application("bullmq"),
   "on-truba.ts": application("./own-types.js"),
   "with-its-options.ts": application("./own-types.js", "bullmq"),

@@ -1,0 +1,159 @@
+/** What the comparison with BullMQ cannot show about processors, logs, keys and long lists. */
+import assert from "node:assert/strict";
+import { after, before, suite, test } from "node:test";
+import { must } from "../../src/base/assert.ts";
+import { silentLogger } from "../../src/base/logger.ts";
+import { type BullMq, type Job, type JobsOptions, withTruba } from "../../src/bullmq.ts";
+import { Queue as NativeQueue } from "../../src/client/queues/queue.ts";
+import { open, type Truba, TrubaError } from "../../src/index.ts";
+import { TestNode } from "../client/test-node.ts";
+import { clientOf } from "../client/ways.ts";
+import { pluck } from "../support/checks.ts";
+
+suite("truba/bullmq beyond the comparison", { timeout: 60_000 }, () => {
+  const lines: unknown[][] = [];
+  let db: Truba;
+  let front: BullMq;
+  before(async () => {
+    const [info, warn] = ["info", "warn"].map((level) => (fields: object, text: string) => {
+      lines.push([level, text, fields]);
+    });
+    const logger = { ...silentLogger, info: must(info), warn: must(warn) };
+    front = withTruba((db = await open({ memory: true, logger })));
+  });
+  after(() => db.close());
+
+  /** Runs one job to its end. */
+  async function run(
+    name: string,
+    processor: (job: Job) => unknown,
+    opts: JobsOptions,
+    options = {},
+  ) {
+    const errors: string[] = [];
+    const worker = new front.Worker(name, async (job) => processor(job), options);
+    worker.on("error", ({ message }) => errors.push(message));
+    const queue = new front.Queue(name);
+    const added = await queue.add("a", "first", opts);
+    await added.waitUntilFinished({}).catch(() => {});
+    await worker.close();
+    return { job: must(await queue.getJob(must(added.id))), errors };
+  }
+
+  test("a refusal that escapes a processor fails its job without retries", async () => {
+    for (const moves of [false, true]) {
+      const { job } = await run(
+        "escaping",
+        async (running) => {
+          if (moves) await running.moveToWait();
+          await Reflect.get(running, "getChildrenValues").call(running);
+        },
+        { attempts: 3 },
+      );
+      assert.equal(job.attemptsStarted, 1);
+      assert.match(job.failedReason, /does not support getChildrenValues/);
+    }
+    assert.equal(lines.filter(([, text]) => /getChildrenValues/.test(String(text))).length, 1);
+  });
+
+  test("job.log writes to the logger", async () => {
+    const { job } = await run("logging", (running) => void running.log("half done"), {});
+    assert.deepEqual(lines.at(-1), ["info", "half done", { queue: "logging", job: job.id }]);
+  });
+
+  test("data that is too large is reported, also if nobody awaits the update", async () => {
+    const { job, errors } = await run(
+      "large",
+      (each) => void each.updateData("x".repeat(2 ** 20)),
+      {},
+    );
+    assert.deepEqual([await job.getState(), job.data], ["completed", "first"]);
+    assert.match(errors.join(), /1048578 bytes/);
+  });
+
+  test("updateData is refused once the processor has ended", async () => {
+    let kept: Job | undefined;
+    await run("late", (job) => void (kept = job), {});
+    await assert.rejects(must(kept).updateData(2), { message: /outside the job's processor/ });
+  });
+
+  test("a missing or failing backoffStrategy is reported, and the job fails with its own error", async () => {
+    const opts = { attempts: 3, backoff: { type: "custom" } };
+    const failing = { backoffStrategy: () => Promise.reject(new Error("no strategy today")) };
+    for (const [settings, error] of [
+      [{}, /settings.backoffStrategy is undefined.* the backoff type "custom"/],
+      [failing, /no strategy today/],
+    ] as const) {
+      const { job, errors } = await run("strategy", () => assert.fail("broken"), opts, {
+        settings,
+      });
+      assert.deepEqual([job.failedReason, job.attemptsMade], ["broken", 1]);
+      assert.match(errors.join(), error);
+    }
+  });
+
+  test("options that are too large are refused by their name", async () => {
+    const opts = { note: "я".repeat(1_100) } as JobsOptions;
+    for (const repeat of [{}, { repeat: { every: 1_000 } }])
+      await assert.rejects(new front.Queue("own").add("a", 1, { ...opts, ...repeat }), {
+        code: "TOOLARGE",
+        message: /the options of a job are 22\d\d bytes as JSON; the limit is 2048/,
+      });
+  });
+
+  test("a repeatable job also has the id and the key of earlier releases of BullMQ", async () => {
+    const queue = new front.Queue("older");
+    await queue.add("tick", 1, { jobId: "due", repeat: { pattern: "0 0 1 1 *" } });
+    assert.deepEqual(pluck(await queue.getRepeatableJobs(), "id"), ["due"]);
+    assert.equal(await queue.removeRepeatableByKey("tick:due:::0 0 1 1 *"), true);
+    assert.deepEqual(await queue.getRepeatableJobs(), []);
+  });
+
+  test("a range of a long list reads only its own jobs", async (t) => {
+    const queue = new front.Queue("long");
+    const opts = (data: number) => ({ priority: data % 2 });
+    await queue.addBulk(
+      Array.from({ length: 2_100 }, (_, data) => ({ name: "a", data, opts: opts(data) })),
+    );
+    const { mock } = t.mock.method(NativeQueue.prototype, "peek");
+    const jobs = [...(await queue.getWaiting(-2, -1)), ...(await queue.getPrioritized(900, 900))];
+    assert.deepEqual(pluck(jobs, "data"), [2_096, 2_098, 1_801]);
+    const pages = await Promise.all(mock.calls.map(async ({ result }) => must(await result)));
+    assert.deepEqual(pluck(pages, "length"), [2, 1]);
+  });
+
+  test("lists work with a server that has no offsets", async (t) => {
+    const queue = new front.Queue("old server");
+    await queue.addBulk(Array.from({ length: 1_100 }, (_, data) => ({ name: "a", data })));
+    const peek = Reflect.get(NativeQueue.prototype, "peek");
+    t.mock.method(NativeQueue.prototype, "peek", function (this: unknown, options: object) {
+      const refusal = new TrubaError("NOTSUPPORTED", "offset needs feature level 5");
+      return "offset" in options ? Promise.reject(refusal) : Reflect.apply(peek, this, [options]);
+    });
+    const jobs = [...(await queue.getWaiting(-2, -1)), ...(await queue.getWaiting(1_050, 1_050))];
+    assert.deepEqual(pluck(jobs, "data"), [1_098, 1_099, 1_050]);
+  });
+
+  test("at feature level 4, a job can be moved, but updateData and repeat.every are refused", async () => {
+    await using node = await TestNode.start({ maxLevel: 4 });
+    await using old = await clientOf(node, "over RESP");
+    const { Queue, Worker, WaitingError } = withTruba(old);
+    const queue = new Queue("q");
+    await assert.rejects(queue.add("a", 1, { repeat: { every: 1_000 } }), {
+      message: /^truba\/bullmq's repeat.every needs feature level 5/,
+    });
+    let runs = 0;
+    const worker = new Worker("q", async (job) => {
+      if (++runs > 1) return job.updateData(2);
+      await job.moveToWait();
+      throw new WaitingError();
+    }).on("error", () => {});
+    const failed = new Promise<Error>((resolve) =>
+      worker.on("failed", (_, error) => resolve(error)),
+    );
+    const job = await queue.add("a", 1, { attempts: 3 });
+    assert.match((await failed).message, /^truba\/bullmq's updateData needs feature level 5/);
+    assert.deepEqual([await job.getState(), runs], ["failed", 2]);
+    assert.deepEqual(pluck(await queue.getFailed(-1, -1), "id"), [job.id]);
+  });
+});
