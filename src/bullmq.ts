@@ -16,6 +16,7 @@ export type { Queue } from "./bullmq/queue.ts";
 export type { QueueListener } from "./bullmq/queue-getters.ts";
 export type { QueueEvents, QueueEventsListener } from "./bullmq/queue-events.ts";
 export type { Processor, WorkerListener } from "./bullmq/processing.ts";
+export type { Untyped } from "./bullmq/untyped.ts";
 export type { Worker } from "./bullmq/worker.ts";
 export type {
   AdvancedOptions,

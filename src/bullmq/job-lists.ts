@@ -103,7 +103,7 @@ export async function listRange(
   }
   if (start >= 0) return readByNumber(tasks, type, { offset: from, count, asc });
   // Counting from the same end keeps the range in place while the other end changes.
-  return (await readByNumber(tasks, type, { offset: total - to, count, asc: !asc })).reverse();
+  return (await readByNumber(tasks, type, { offset: total - to, count, asc: !asc })).toReversed();
 }
 
 async function readByNumber(

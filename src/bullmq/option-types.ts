@@ -204,6 +204,8 @@ export const MetricsTime = {
   ONE_MONTH: 80_640,
 } as const;
 
+export type MetricsTime = (typeof MetricsTime)[keyof typeof MetricsTime];
+
 export interface WorkerOptions extends QueueEventsOptions {
   settings?: AdvancedOptions;
   metrics?: MetricsOptions;

@@ -1,10 +1,11 @@
 /** The methods of Queue that read jobs. */
+import { must } from "../base/assert.ts";
 import { countJobs, forEach, listRange, stateOf, typesOf } from "./job-lists.ts";
 import { listSchedules } from "./job-schedulers.ts";
 import { type Job, type JobOwner, storedJobOf } from "./job.ts";
 import { QueueBase } from "./queue-base.ts";
 import { ways } from "./refusals.ts";
-import type { JobState, JobType, QueueOptions } from "./option-types.ts";
+import type { JobState, JobType, QueueOptions, RateLimiterOptions } from "./option-types.ts";
 
 /** A Queue reports only the calls that were made on it. */
 export interface QueueListener<J extends Job = Job> {
@@ -69,6 +70,12 @@ export abstract class QueueGetters<J extends Job> extends QueueBase<
 
   async getGlobalConcurrency(): Promise<number | null> {
     return (await this.jobStore.use((tasks) => tasks.stats())).concurrency ?? null;
+  }
+
+  /** The rate of the queue, which is also set by the `limiter` of a Worker. */
+  async getGlobalRateLimit(): Promise<RateLimiterOptions | null> {
+    const { rate, ratePeriodMs } = await this.jobStore.use((tasks) => tasks.stats());
+    return rate === undefined ? null : { max: rate, duration: must(ratePeriodMs) };
   }
 
   /** Only for a queue without a `limiter`, for which BullMQ answers -2. Bull Board asks for it. */

@@ -250,11 +250,7 @@ export class Queue<
 
   /** Like `promote` of each delayed job. */
   async promoteJobs(_options?: { count?: number }): Promise<void> {
-    const promote = async (tasks: Tasks): Promise<void> => {
-      const listed = await listJobs(tasks, "delayed", { count: Infinity, asc: true });
-      await forEach(listed, ({ task }) => maybeMove(tasks, task, { state: "delayed", delay: 0 }));
-    };
-    await this.jobStore.use((tasks) => this.jobStore.order.move(() => promote(tasks)));
+    await this.jobStore.use((tasks) => this.jobStore.order.move(() => promoteAll(tasks)));
   }
 
   /** Deletes the queue with its jobs and schedulers. Without `force`, a running job only pauses it. */
@@ -322,6 +318,11 @@ export class Queue<
     if (!pushed.duplicate || !opts.deduplication) return opts.jobId || idOf(pushed);
     return this.jobStore.use(async (tasks) => idOf((await tasks.task(pushed.task)) ?? pushed));
   }
+}
+
+async function promoteAll(tasks: Tasks): Promise<void> {
+  const listed = await listJobs(tasks, "delayed", { count: Infinity, asc: true });
+  await forEach(listed, ({ task }) => maybeMove(tasks, task, { state: "delayed", delay: 0 }));
 }
 
 /** Spares running jobs and the due jobs of schedulers. Resolves with the removed ids. */

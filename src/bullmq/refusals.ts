@@ -37,7 +37,7 @@ export const refusedMembers = {
   queue: [
     [ways.redis, "token getVersion() getRanges() removeDeprecatedPriorityKey()"],
     [ways.alter, "setGlobalRateLimit() removeGlobalRateLimit() removeRateLimitKey()"],
-    [ways.stats, "getGlobalRateLimit() getMeta() isMaxed()"],
+    [ways.stats, "getMeta() isMaxed()"],
     [ways.keys, "getDebounceJobId() getDeduplicationJobId()"],
     [ways.keys, "removeDebounceKey() removeDeduplicationKey()"],
     [ways.flows, "getDependencies() getWaitingChildren()"],

@@ -32,7 +32,7 @@ export function repeatTimingOf(repeat: Repeat): ScheduleOptions {
 
 export function repeatableOf(schedule: SeenSchedule<unknown>): RepeatableJob {
   const { key, name, tz = null, pattern = null, every, next } = schedulerOf(schedule);
-  const id = (storedOptions(schedule.metadata).repeat as Repeat | undefined)?.jobId;
+  const { jobId: id }: Repeat = storedOptions(schedule.metadata).repeat ?? {};
   const timing = { endDate: null, tz, pattern, every: every?.toString() ?? null };
   return { key, name, ...timing, ...present({ id, next }) };
 }

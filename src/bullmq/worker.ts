@@ -33,10 +33,15 @@ import {
 const deliveryMs = 100;
 const refused = {
   options: [
-    ...["maxStartedAttempts", "removeOnComplete", "removeOnFail"],
-    ...["skipLockRenewal", "skipStalledCheck"],
+    "maxStartedAttempts",
+    "removeOnComplete",
+    "removeOnFail",
+    "skipLockRenewal",
+    "skipStalledCheck",
     // BullMQ Pro has these.
-    ...["batch", "group", "ttl"],
+    "batch",
+    "group",
+    "ttl",
   ],
   events: ["lockRenewalFailed", "locksRenewed"],
 };

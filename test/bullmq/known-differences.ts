@@ -167,6 +167,16 @@ export const knownDifferences: Readonly<Record<string, Difference>> = {
     bullmq: false,
     truba: true,
   },
+  "a worker's limiter is the rate of its queue": {
+    async play(s) {
+      await s.queue().add("a", 1);
+      s.worker(byName, { limiter: { max: 7, duration: hourMs } });
+      await s.attempts(1);
+      return s.queue().getGlobalRateLimit();
+    },
+    bullmq: null,
+    truba: { max: 7, duration: hourMs },
+  },
   "log lines are not stored": {
     async play(s) {
       await ended(s, (job) => job.log("a line"));

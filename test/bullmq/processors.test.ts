@@ -111,9 +111,12 @@ suite("truba/bullmq beyond the comparison", { timeout: 60_000 }, () => {
 
   test("a range of a long list reads only its own jobs", async (t) => {
     const queue = new front.Queue("long");
-    const opts = (data: number) => ({ priority: data % 2 });
     await queue.addBulk(
-      Array.from({ length: 2_100 }, (_, data) => ({ name: "a", data, opts: opts(data) })),
+      Array.from({ length: 2_100 }, (_, data) => ({
+        name: "a",
+        data,
+        opts: { priority: data % 2 },
+      })),
     );
     const { mock } = t.mock.method(NativeQueue.prototype, "peek");
     const jobs = [...(await queue.getWaiting(-2, -1)), ...(await queue.getPrioritized(900, 900))];

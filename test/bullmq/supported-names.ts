@@ -15,7 +15,7 @@ export const members = {
     getFailedCount getWaitingChildrenCount upsertJobScheduler getJobScheduler getJobSchedulers
     getJobSchedulersCount removeJobScheduler getRepeatableJobs removeRepeatable
     removeRepeatableByKey setGlobalConcurrency getGlobalConcurrency removeGlobalConcurrency
-    promoteJobs addJobLog getJobLogs getRateLimitTtl metaValues`),
+    promoteJobs addJobLog getJobLogs getRateLimitTtl getGlobalRateLimit metaValues`),
   Worker: words(`${shared} id concurrency run pause resume isPaused isRunning`),
   QueueEvents: words(`${shared} run`),
   Job: words(`${jobFields.join(" ")} toJSON updateProgress remove retry promote waitUntilFinished

@@ -8,6 +8,7 @@ export const moving: Scenarios = {
   async "global concurrency limits all workers together"(s) {
     const queue = s.queue();
     s.see("at first", [await queue.getGlobalConcurrency(), await queue.getRateLimitTtl()]);
+    s.see("rate", await queue.getGlobalRateLimit());
     await queue.setGlobalConcurrency(2);
     s.see("set", await s.queue().getGlobalConcurrency());
     const gate = s.gate();

@@ -88,12 +88,12 @@ export const reading: Scenarios = {
 
   async "a range of a long list can be anywhere, also among jobs with priorities"(s) {
     const queue = s.queue();
-    const opts = (data: number) => ({
-      priority: data % 2,
-      ...(data % 3 === 0 && { jobId: `j${data}` }),
-    });
     await queue.addBulk(
-      Array.from({ length: 2_200 }, (_, data) => ({ name: "a", data, opts: opts(data) })),
+      Array.from({ length: 2_200 }, (_, data) => ({
+        name: "a",
+        data,
+        opts: { priority: data % 2, ...(data % 3 === 0 && { jobId: `j${data}` }) },
+      })),
     );
     for (const type of ["waiting", "prioritized"] as const)
       for (const asc of [true, false])
