@@ -8,6 +8,7 @@ import type { Browser } from "playwright-core";
 import { recordedOwner } from "../../../src/base/ownership/owner-files.ts";
 import { closePage, launch, openPage, shoot } from "../../support/processes/chromium.ts";
 import { freePort } from "../../support/resources.ts";
+import { bullMqOverride, nestOverride } from "./bullmq-override.ts";
 import { nestBullMq } from "./nest-bullmq.ts";
 import { installedExample, Project, responds } from "./project.ts";
 
@@ -223,4 +224,12 @@ async function mounts(tarball: string): Promise<string> {
   return "the console in Koa, also behind koa-mount and a parser, and in Hono";
 }
 
-export const examples = { express, next, nest, "nest-bullmq": nestBullMq, mounts };
+export const examples = {
+  express,
+  next,
+  nest,
+  "nest-bullmq": nestBullMq,
+  "bullmq-override": bullMqOverride,
+  "nest-override": nestOverride,
+  mounts,
+};

@@ -97,8 +97,8 @@ export async function use(queue: Queue<Mail, string>) {
 `;
 
 /** It compiled with 0.7.0, although it does not with BullMQ's own types. */
-const genericCode = `
-import { Queue, type Job, type JobsOptions } from "./own-types.js";
+export const genericCode = (classes: string): string => `
+import { Queue, type Job, type JobsOptions } from "${classes}";
 export class Typed<T, R> extends Queue<T, R> {
   override add(name: string, data: T, opts?: JobsOptions): Promise<Job<T, R>> {
     return super.add(name, data, opts);
@@ -117,6 +117,8 @@ export const inferred: Promise<number | undefined> = first(make<number>("n"), 1)
 export const result = async (queue: Queue<any, string>) =>
   // @ts-expect-error the result is no number
   (await queue.add("a", 1)).returnvalue.toFixed();
+export const ofJobs = async (queue: Queue<Job<{ to: string }>>): Promise<string> =>
+  (await queue.add("a", { to: "ann" })).data.to;
 export const union = (queue: Queue<{ a: 1 } | { b: 2 }>) => queue.add("a", { b: 2 });
 `;
 
@@ -124,7 +126,7 @@ export const union = (queue: Queue<{ a: 1 } | { b: 2 }>) => queue.add("a", { b: 
 export const typedBullMqFiles = {
   "own-types.ts": queuesFile("truba/bullmq", "withTruba"),
   "bullmq-types.ts": queuesFile("bullmq", "withTruba<typeof bull>"),
-  "generic.ts": genericCode,
+  "generic.ts": genericCode("./own-types.js"),
   "on-bullmq.ts": application("bullmq"),
   "on-truba.ts": application("./own-types.js"),
   "with-its-options.ts": application("./own-types.js", "bullmq"),
