@@ -20,7 +20,14 @@ import { notSupported, ways } from "./refusals.ts";
 import { Worker } from "./worker.ts";
 
 /** What a program would import from `bullmq`. */
-export interface BullMq extends Classes {
+export interface BullMq {
+  readonly Queue: typeof Queue;
+  readonly Worker: typeof Worker;
+  readonly QueueEvents: typeof QueueEvents;
+  readonly Job: typeof Job;
+  readonly UnrecoverableError: typeof UnrecoverableError;
+  /** Its constructor throws TrubaError NOTSUPPORTED. */
+  readonly FlowProducer: new (options?: object) => never;
   readonly DelayedError: typeof DelayedError;
   readonly WaitingError: typeof WaitingError;
   /** A job that throws one of these two fails with NOTSUPPORTED. */
@@ -30,15 +37,13 @@ export interface BullMq extends Classes {
 }
 
 /** What every version of BullMQ exports. */
-interface Classes {
-  readonly Queue: typeof Queue;
-  readonly Worker: typeof Worker;
-  readonly QueueEvents: typeof QueueEvents;
-  readonly Job: typeof Job;
-  readonly UnrecoverableError: typeof UnrecoverableError;
-  /** Its constructor throws TrubaError NOTSUPPORTED. */
-  readonly FlowProducer: new (options?: object) => never;
-}
+type CommonName =
+  | "Queue"
+  | "Worker"
+  | "QueueEvents"
+  | "Job"
+  | "UnrecoverableError"
+  | "FlowProducer";
 
 /**
  * Returns BullMQ's classes for a database from `open` or `connect`. It also takes their promise,
@@ -51,9 +56,9 @@ export function withTruba(db: Truba | PromiseLike<Truba>): BullMq;
  * compiler then also accepts the methods that throw NOTSUPPORTED.
  * @example export const { Queue, Worker } = withTruba<typeof import("bullmq")>(db);
  */
-export function withTruba<Module extends Record<keyof Classes, unknown>>(
+export function withTruba<Module extends Record<CommonName, unknown>>(
   db: Truba | PromiseLike<Truba>,
-): Pick<Module, keyof Classes | (keyof BullMq & keyof Module)>;
+): Pick<Module, CommonName | (keyof BullMq & keyof Module)>;
 export function withTruba(db: Truba | PromiseLike<Truba>): BullMq {
   if (!("queue" in Object(db) || "then" in Object(db)))
     throw badValue("the database of withTruba", db, "the result of open() or connect()");
