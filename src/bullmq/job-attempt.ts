@@ -1,6 +1,7 @@
 /** What a processor changes in its job while it holds the task's lease. */
 import { hasCode } from "../base/errors.ts";
 import type { Task } from "../client/queues/task.ts";
+import { movedReason } from "./job-errors.ts";
 import { dataText } from "./job-options.ts";
 import type { JobStore } from "./job-store.ts";
 import type { AttemptCalls, Job } from "./job.ts";
@@ -58,11 +59,13 @@ export class JobAttempt implements AttemptCalls {
   }
 
   /** Gives the task back without counting its delivery. */
-  async storeMove(dueAtMs: number): Promise<void> {
+  async storeMove({ repeatJobKey }: Job, dueAtMs: number): Promise<void> {
     const task = this.#task;
     // The count is not worth a failure, as below feature level 5, or with a producer's own metadata.
     await this.#countMove().catch(() => {});
-    await task.nack({ uncounted: true, delay: Math.max(0, dueAtMs - Date.now()) });
+    // Without a reason, a schedule would take the task for one that has not begun, and may replace it.
+    const why = repeatJobKey !== undefined && { reason: movedReason };
+    await task.nack({ uncounted: true, delay: Math.max(0, dueAtMs - Date.now()), ...why });
   }
 
   /** Without the count, the next delivery would look like the first, and lack the job's progress. */

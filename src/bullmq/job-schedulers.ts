@@ -108,8 +108,8 @@ export function dueJobTest(schedules: readonly ScheduleInfo[]): (task: Candidate
   const names = new Set(schedules.map(({ schedule }) => schedule));
   return ({ state, deliveries, losses, metadata }) => {
     if (state !== "waiting" || deliveries || losses) return false;
-    const { repeatJobKey } = storedOptions(metadata);
-    return repeatJobKey !== undefined && names.has(scheduleNameOf(repeatJobKey));
+    const { repeatJobKey, "truba:moves": moves } = storedOptions(metadata);
+    return repeatJobKey !== undefined && !moves && names.has(scheduleNameOf(repeatJobKey));
   };
 }
 

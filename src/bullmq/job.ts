@@ -9,6 +9,7 @@ import {
   failedReasonOf,
   lockedJob,
   missingJob,
+  movedReason,
   scheduledJob,
   stalledReason,
   waitTimedOut,
@@ -322,7 +323,9 @@ export function jobOf(
 export function storedJobOf(owner: JobOwner, task: StoredTask): Job {
   const job = jobOf(owner, task);
   const { state, deliveries, failures = [], pushedAtMs = 0, dueAtMs = 0 } = task;
-  const thrown = failures.filter(({ reason }) => !saysLoss(reason) || saysTooManyLosses(reason));
+  const thrown = failures.filter(
+    ({ reason }) => saysTooManyLosses(reason) || !(saysLoss(reason) || reason === movedReason),
+  );
   const last = thrown.at(-1);
   job.timestamp = pushedAtMs;
   job.attemptsMade = deliveries - Number(state === "leased");

@@ -81,7 +81,7 @@ export async function processJob(worker: Processing, task: Delivered): Promise<v
   if (attempt.updates !== undefined) await attempt.updates;
   if (attempt.dueAtMs !== undefined && !isRefusal(failure?.thrown)) {
     if (!confirmsMove(failure?.thrown)) emit("error", unconfirmedMove(job.id, failure?.thrown));
-    return attempt.storeMove(attempt.dueAtMs);
+    return attempt.storeMove(job, attempt.dueAtMs);
   }
   if (failure !== undefined) return failJob(worker, task, { job, hadAttempts, ...failure });
   await task.ack({ result: result && storable(worker, job, result) });

@@ -143,6 +143,27 @@ export const schedulers: Scenarios = {
     await s.seeQueue("removed while the worker is busy", queue);
   },
 
+  async "a job that its processor has moved back outlasts an upsert, and can be drained"(s) {
+    s.muteEvents();
+    const queue = s.queue();
+    const { id = "" } = await queue.upsertJobScheduler("s", { ...yearly, immediately: true });
+    const worker = s.worker(async (job, token) => {
+      await job.moveToDelayed(Date.now() + hourMs, token);
+      throw new s.classes.DelayedError();
+    });
+    await s.emitted(1, "Worker active");
+    await worker.close();
+    await (await queue.getJob(id))?.promote();
+    await queue.upsertJobScheduler("s", yearly);
+    const jobs = await queue.getWaiting();
+    s.see(
+      "waiting",
+      jobs.map((job) => [job.attemptsStarted, job.failedReason, job.stacktrace?.length ?? 0]),
+    );
+    await queue.drain();
+    s.see("drained", await queue.getWaitingCount());
+  },
+
   async "a job does not fail by stalling while its scheduler exists"(s) {
     const queue = s.queue();
     const options = { maxStalledCount: 0, stalledInterval: 50 };
