@@ -1,10 +1,12 @@
 /** What the comparison with BullMQ cannot show about processors, logs, keys and long lists. */
 import assert from "node:assert/strict";
 import { after, before, suite, test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { must } from "../../src/base/assert.ts";
 import { silentLogger } from "../../src/base/logger.ts";
 import { type BullMq, type Job, type JobsOptions, withTruba } from "../../src/bullmq.ts";
 import { Queue as NativeQueue } from "../../src/client/queues/queue.ts";
+import { Task } from "../../src/client/queues/task.ts";
 import { open, type Truba, TrubaError } from "../../src/index.ts";
 import { TestNode } from "../client/test-node.ts";
 import { clientOf } from "../client/ways.ts";
@@ -69,6 +71,22 @@ suite("truba/bullmq beyond the comparison", { timeout: 60_000 }, () => {
     );
     assert.deepEqual([await job.getState(), job.data], ["completed", "first"]);
     assert.match(errors.join(), /1048578 bytes/);
+  });
+
+  test("a retry waits for a slow updateData that nobody awaits", async (t) => {
+    const update = Reflect.get(Task.prototype, "update");
+    t.mock.method(Task.prototype, "update", async function (this: unknown, changes: object) {
+      await sleep(50);
+      return Reflect.apply(update, this, [changes]);
+    });
+    const seen: unknown[] = [];
+    const processor = (job: Job) => {
+      if (seen.push(job.data) > 1) return;
+      void job.updateData("second");
+      throw new Error("later");
+    };
+    await run("slow", processor, { attempts: 2 });
+    assert.deepEqual(seen, ["first", "second"]);
   });
 
   test("updateData is refused once the processor has ended", async () => {

@@ -176,6 +176,7 @@ suite("the public names of BullMQ", () => {
       ...["limit", "startDate", "endDate"].map(
         (name) => () => add({ repeat: { every: 1_000, [name]: 1 } }),
       ),
+      () => add({ repeat: { every: 1_000 }, deduplication: { id: "d" } }),
       () => add({ group: { id: "g" } }),
       () => work({ group: {} }),
       () => made.Job.updateData(2),

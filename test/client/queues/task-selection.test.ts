@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";
 import { json, queue } from "../../../src/index.ts";
+import { pluck } from "../../support/checks.ts";
 import { noTasks, suiteWorld, ways } from "../ways.ts";
 
 const definition = queue("jobs", { schema: json<number>(), priorities: "any", maxDeliveries: 2 });
@@ -26,6 +27,15 @@ for (const way of ways)
       assert.equal(await jobs.cancel({ key }, { state: "delayed" }), true);
       await held.ack();
       assert.deepEqual(await jobs.count(), noTasks);
+    });
+
+    test("an offset counts by number, also if the list needs several requests", async () => {
+      const jobs = await here.queue(queue("large", { priorities: "any" }));
+      const value = "x".repeat(400_000);
+      const items = [9, 8, 7, 6, 5, 4, 0, 2].map((priority) => ({ value, priority }));
+      await jobs.pushEach(items);
+      const found = await jobs.peek({ offset: 1, count: 6 });
+      assert.deepEqual(pluck(found, "priority"), [8, 7, 6, 5, 4, 0]);
     });
 
     test("keepDeliveries gives a dead task one more attempt (Q81)", async () => {
