@@ -174,6 +174,8 @@ export const featureLevels = {
   ownKeepTimes: 5,
   /** The option `aligned` of a schedule. */
   alignedIntervals: 5,
+  /** A run's pushes and groups share their writes. Older workers look for only one such push. */
+  batchedCalls: 5,
   /** `queue.update`. */
   taskUpdates: 5,
   /** `queue.retry`. */

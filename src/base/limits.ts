@@ -162,6 +162,8 @@ export const limits = {
   handlerSliceMs: 2,
   /** How many handlers a worker starts one after another before it yields to the event loop. */
   handlerSliceMaxCount: 256,
+  /** The same for a worker without `prefetch`, if its node is in another process. */
+  pipelinedSliceMaxCount: 86,
   /** Maximum time that a pop or take can wait for work. */
   waitMaxMs: 60_000,
   /** Maximum subscriptions per connection. */
@@ -378,6 +380,10 @@ export const limits = {
   shortErrorMaxBytes: 120,
   /** How often a worker polls an active run for signals, in case a notification was lost. */
   runCheckMs: 10_000,
+  /** Maximum pushes or atomic groups that a run sends together. */
+  callBatchMaxCount: 256,
+  /** The pushes that a run sends together end with the payload that exceeds this size. */
+  callBatchMaxBytes: 262_144,
   /** A run tries a full queue again after a quarter of its wait so far, but at least this time. */
   fullQueueDelayMinMs: 1_000,
   /** Maximum time between a run's pushes to a full queue. */
@@ -860,6 +866,10 @@ export const limits = {
   walIdleAfterMs: 300_000,
   /** Maximum data written per sync. Larger writes use several syncs. */
   walBatchMaxBytes: 8_388_608,
+  /** Maximum size of a write of the log that a standalone server syncs on its event loop. */
+  inlineWriteMaxBytes: 8_192,
+  /** It does so only while such writes take less than this on average. */
+  inlineSyncMaxMs: 0.5,
   /** How often free disk space is checked. */
   diskCheckEveryMs: 1_000,
   /** Maximum share of a small disk for writes that are admitted, but not yet in the log. */

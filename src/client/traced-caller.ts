@@ -174,7 +174,7 @@ export class TracedCaller extends Caller {
   }
 
   /** Runs one attempt of a workflow's step, within the span of the run's delivery. */
-  step<T>(facts: SpanFacts, run: () => Promise<T>): Promise<T> {
+  step<T>(facts: SpanFacts, run: (trace: Traced) => Promise<T>): Promise<T> {
     return this.#inSpan("internal", facts, this.#api.context.active(), run);
   }
 
@@ -246,7 +246,11 @@ export function inCallContext<T>(caller: Caller, inContext: InContext, run: () =
 }
 
 /** As {@link processing}, for a step of a workflow. */
-export function inStepSpan<T>(caller: Caller, facts: SpanFacts, run: () => Promise<T>): Promise<T> {
+export function inStepSpan<T>(
+  caller: Caller,
+  facts: SpanFacts,
+  run: (trace?: Traced) => Promise<T>,
+): Promise<T> {
   return caller instanceof TracedCaller ? caller.step(facts, run) : run();
 }
 

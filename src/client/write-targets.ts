@@ -15,7 +15,7 @@ const unorderedVerbs: ReadonlySet<Verb> = new Set<Verb>([
   // A full or busy node must still drain.
   ...(["queue.ack", "queue.ackmany", "queue.nack", "queue.extend", "queue.check"] as const),
   ...(["queue.report", "session.touch"] as const),
-  // The worker of a run sends one of these at a time.
+  // The worker of a run awaits one of these before it sends any that depends on it.
   ...(["workflow.turn", "workflow.carry", "workflow.receipt", "workflow.fail"] as const),
   ...(["workflow.pushtask", "workflow.checktask"] as const),
   // No other call can name the session yet.

@@ -66,6 +66,21 @@ suite("OpenTelemetry", () => {
     assert.ok(paths().includes("start w > process w > own > step b"));
   });
 
+  test("each of the tasks that a run pushes together belongs to the span of its call", async () => {
+    const clock = new VirtualClock();
+    await using db = await open({ memory: true, clock, opentelemetry });
+    db.queue("default").work(() => {});
+    db.workflows("w").work(async (ctx) => {
+      await Promise.all(["a", "b"].map((name) => ctx.task(name, "default", name)));
+    });
+    await db.workflows("w").start();
+    await clock.advance("1s");
+    assert.deepEqual(
+      paths().filter((path) => path.endsWith("process default")),
+      ["a", "b"].map((name) => `start w > process w > task ${name} > process default`),
+    );
+  });
+
   for (const way of ways) {
     test(`one trace covers a push and each attempt of its handler, ${way}`, async () => {
       await using here = await world(way, { opentelemetry });

@@ -72,6 +72,10 @@ export class CallSet<Call extends Pick<Indexed, "sequence">> {
   #lastSequence = -1;
   #isSorted = true;
 
+  get size(): number {
+    return this.#calls?.size ?? 0;
+  }
+
   add(call: Call): void {
     this.#isSorted &&= call.sequence >= this.#lastSequence;
     this.#lastSequence = Math.max(call.sequence, this.#lastSequence);
@@ -83,7 +87,7 @@ export class CallSet<Call extends Pick<Indexed, "sequence">> {
   }
 
   list(): Call[] {
-    if (this.#calls === undefined) return [];
+    if (this.#calls === undefined || this.#calls.size === 0) return [];
     const calls = [...this.#calls];
     if (!this.#isSorted) this.#calls = new Set(calls.sort((a, b) => a.sequence - b.sequence));
     this.#isSorted = true;

@@ -501,7 +501,10 @@ export function isDelegated({ type, begun }: Call): boolean {
 
 /** The outermost scope that is stopping this call, which then neither starts nor times out. */
 export function stopperOf(call: Call): Scope | undefined {
-  return call.scope.path.findLast((scope) => scope.stop !== undefined && scope.ends(call));
+  let outermost: Scope | undefined;
+  for (const scope of call.scope.path)
+    if (scope.stop !== undefined && scope.ends(call)) outermost = scope;
+  return outermost;
 }
 
 /** Whether the worker does the call itself, in attempts. A task is work until it is pushed. */

@@ -24,6 +24,7 @@ import { AtomicSteps } from "../work/atomic-step.ts";
 import { AttemptRecorder } from "../work/attempt-recorder.ts";
 import { DueWork } from "../work/due-work.ts";
 import { PushOrder } from "../work/push-order.ts";
+import { Receipts } from "../work/receipts.ts";
 import { StartGate } from "../work/start-gate.ts";
 import { OutputWriter } from "../work/step-output.ts";
 import { Steps } from "../work/steps.ts";
@@ -66,6 +67,7 @@ export interface WorkParts {
   readonly history: HistoryWriter;
   readonly gate: StartGate;
   readonly attempts: AttemptRecorder;
+  readonly receipts: Receipts;
   readonly atomics: AtomicSteps;
   readonly waits: Waits;
   readonly tasks: TaskStops;
@@ -140,8 +142,10 @@ export function workParts(parts: DeliveryParts): WorkParts {
   const { host, run, memory, replay, turns, keys, space, encoder, steps, report } = parts;
   const { keeper, definition } = host;
   const { caller } = keeper;
+  const { id } = run;
+  const { pushed } = memory;
   const warn = (text: string): void => host.warnRarely("waits", text);
-  const of = runText({ workflow: definition.name, id: run.id });
+  const of = runText({ workflow: definition.name, id });
   // Below that level a retry keeps no events, and the worker has nothing to decide.
   const decidesRetry = replay.wasRetried && (replay.rules === 3 || caller.supports("exactRetry"));
   const retried = decidesRetry ? memory.retried : undefined;
@@ -150,7 +154,8 @@ export function workParts(parts: DeliveryParts): WorkParts {
   const renewal = retried && new KeyRenewal({ replay, turns, history, keys, retried, report });
   const gate = new StartGate(replay, renewal);
   const attempts = new AttemptRecorder({ worker: host, replay, turns, history, steps, report });
-  const atomics = new AtomicSteps({ keeper, turns, encoder, history, keys });
+  const receipts = new Receipts({ caller, turns, keys });
+  const atomics = new AtomicSteps({ keeper, id, turns, encoder, history, keys, receipts, pushed });
   const waits = new Waits({ caller, definition, replay, turns, history, keys, gate, report, warn });
   const tasks = new TaskStops({ caller, replay, turns, history, keys, waits });
   const pushes = new PushOrder({ replay, turns, history, report, recorded: memory.refusals });
@@ -170,5 +175,5 @@ export function workParts(parts: DeliveryParts): WorkParts {
   });
   const reuse = retried && new Reuse({ replay, turns, history, stops, retried });
   const retry = retried && renewal && reuse && { retried, renewal, reuse };
-  return { history, gate, attempts, atomics, waits, tasks, pushes, work, stops, retry };
+  return { history, gate, attempts, receipts, atomics, waits, tasks, pushes, work, stops, retry };
 }

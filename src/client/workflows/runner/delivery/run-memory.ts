@@ -3,6 +3,7 @@
  * follows from those records. What depends on the time, the signals or the epoch does not belong here.
  */
 import { must } from "../../../../base/assert.ts";
+import { limits } from "../../../../base/limits.ts";
 import type { DeliveredSession } from "../../../../protocol/verbs/requests.ts";
 import type { SessionKeeper } from "../../../sessions/session-keeper.ts";
 import { encodeInput, type InputAsk } from "../calls/call-inputs.ts";
@@ -10,6 +11,7 @@ import type { Call, Scope } from "../calls/call-tree.ts";
 import { RunRecords } from "../history/run-records.ts";
 import { Replay, type ReplayOwner, type ReplayParts } from "../replay/replay.ts";
 import { RetriedCalls } from "../retry/retried-calls.ts";
+import type { PushExperience } from "../work/atomic-step.ts";
 
 interface MemoryHost extends Pick<ReplayParts, "definition" | "code"> {
   readonly keeper: SessionKeeper;
@@ -23,6 +25,7 @@ export class RunMemory implements ReplayOwner {
   readonly records: RunRecords;
   /** For `push-order.ts`: the recorded refusals of full queues, up to this place. */
   readonly refusals = { count: 0, place: 0 };
+  readonly pushed: PushExperience = { maxCount: limits.callBatchMaxCount };
   readonly #keeper: SessionKeeper;
   #retried: RetriedCalls | undefined;
   #fenced: WeakSet<Call> | undefined;

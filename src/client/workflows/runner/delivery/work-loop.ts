@@ -11,12 +11,12 @@ import { limits } from "../../../../base/limits.ts";
 import { microtasksDone } from "../../../../base/time/microtasks.ts";
 import type { RunSignal } from "../../../../protocol/verbs/workflow-fields.ts";
 import { notSupported } from "../../../older-server.ts";
-import { inStepSpan } from "../../../traced-caller.ts";
+import type { AtomicAsk, TaskAsk } from "../calls/asks.ts";
 import { type Call, stopperOf } from "../calls/call-tree.ts";
 import { unsupportedTask } from "../calls/tasks.ts";
 import { maybeAdopt } from "../retry/adoption.ts";
 import { renamedFailure } from "../retry/renamed-calls.ts";
-import { type AtomicCall, AtomicFailure, isAtomic } from "../work/atomic-step.ts";
+import { type AtomicCall, groupBatch, isAtomic, pushBatch } from "../work/call-batch.ts";
 import { failedAttempt, isRetried } from "../work/steps.ts";
 import type { DeliveryParts, RetryParts, WorkParts } from "./delivery-parts.ts";
 import { passedOverError } from "./leftovers.ts";
@@ -36,7 +36,7 @@ export class WorkLoop {
   readonly #pace: Pace;
   /** The history ends with a failure, and no step has started since. */
   #followsFailure = false;
-  #applying: Call[] = [];
+  #applying: readonly Call[] = [];
   /** A step has started without a write before it, as the first of a delivery does. */
   #hasUnnamedSteps = false;
 
@@ -46,24 +46,25 @@ export class WorkLoop {
     this.#pace = pace;
   }
 
-  /** The atomic group that is being applied, if any. */
+  /** The atomic groups and pushes that are being applied. */
   get applying(): readonly Call[] {
     return this.#applying;
   }
 
   async run(): Promise<void> {
     const { held, run, memory, replay, turns, steps, wakeup, report } = this.#delivery;
-    const { atomics, retry } = this.#parts;
+    const { receipts, retry } = this.#parts;
     const { order, deliveredCount } = replay;
     // An earlier delivery has dealt with the last event, if the run comes from the cache unchanged.
     const last = memory.records.hasNew ? order.events.at(-1) : undefined;
-    if (last !== undefined && "slot" in last) await atomics.expireLastReceipt(last);
+    if (last !== undefined && "slot" in last) await receipts.expireLast(order.events);
     this.#followsFailure = order.events.at(-1)?.event === "failed";
     if (last?.event === "failed" && turns.cancelRequest === undefined) {
       const text = renamedFailure(replay);
       if (text !== undefined) report(new Error(text));
     }
-    for (const call of this.#inDoubt()) if (this.#needsFence(call)) await this.#takeOver(call);
+    const inDoubt = this.#inDoubt();
+    if (inDoubt.length > 0) await this.#takeOver(inDoubt);
     if (last?.event === "rewind") await retry?.renewal.noteUnrecorded(deliveredCount - 1);
     // Force a write, which clears the run's blocked state.
     if (run.state === "blocked") turns.markStale();
@@ -101,14 +102,18 @@ export class WorkLoop {
     return true;
   }
 
-  async #takeOver(call: AtomicCall): Promise<void> {
-    const { turns } = this.#delivery;
-    const { history, atomics } = this.#parts;
-    await history.addValues();
-    if (turns.hasUnwritten) await turns.flush();
-    this.#applying = [call];
-    await atomics.takeOver(call);
-    this.#applying = [];
+  async #takeOver(inDoubt: AtomicCall[]): Promise<void> {
+    const checked = new Set<Call>();
+    for (let calls = inDoubt; calls.length > 0;) {
+      for (const call of calls) checked.add(call);
+      this.#applying = calls;
+      const applied = await this.#parts.atomics.takeOver(
+        calls.filter((call) => this.#needsFence(call)),
+      );
+      this.#applying = [];
+      if (!applied.some(({ type }) => type === "task")) return;
+      calls = this.#inDoubt().filter((call) => call.type === "task" && !checked.has(call));
+    }
   }
 
   /** Passes the next outcome to the code, if there is one. */
@@ -128,7 +133,7 @@ export class WorkLoop {
       return true;
     }
     if (turns.cancelRequest !== undefined) return this.#advanceCancel(turns.cancelRequest);
-    return (await waits.advance()) || (replay.scopes.isUsed && stops.advance());
+    return (waits.hasAny && (await waits.advance())) || (replay.scopes.isUsed && stops.advance());
   }
 
   /** A call must get its kept events, or its final idempotency key, before it can start. */
@@ -223,28 +228,39 @@ export class WorkLoop {
     return writes || starting.length > 0;
   }
 
-  async #applyAtomic(call: AtomicCall): Promise<void> {
-    const { host, run, replay, turns } = this.#delivery;
-    const { atomics, tasks } = this.#parts;
-    const { caller } = host.keeper;
-    if (call.type === "task") {
-      const refusal = unsupportedTask(caller, call);
+  async #applyAtomic(first: AtomicCall): Promise<void> {
+    const { host, replay, turns } = this.#delivery;
+    const { history, gate, atomics, tasks } = this.#parts;
+    if (first.type === "task") {
+      const refusal = unsupportedTask(host.keeper.caller, first);
       if (refusal !== undefined) return replay.overrule(refusal);
-      if (await tasks.maybeHoldBack(call)) return;
+      if (await tasks.maybeHoldBack(first)) return;
     }
-    const { id } = run;
+    if (!history.maybeAdmit(first)) return replay.calls.close(first);
     const startedAtMs = turns.nowMs;
-    const facts = { operation: call.type, destination: call.name, id, attempt: call.attempts + 1 };
-    let isRecorded: boolean;
-    this.#applying = [call];
-    try {
-      isRecorded = await inStepSpan(caller, facts, () => atomics.apply(call));
-    } catch (error) {
-      if (!(error instanceof AtomicFailure)) throw error;
-      isRecorded = await this.#recordRefusal(call, error.cause, startedAtMs);
+    const batch = this.#batchFrom(first);
+    this.#applying = batch;
+    const refusals = await atomics.apply(batch);
+    for (const { call, cause } of refusals) {
+      // The outcomes of the others may have stopped it, or ended the code.
+      if (batch.length > 1 && (stopperOf(call) !== undefined || !gate.mayBegin(call))) continue;
+      if (!(await this.#recordRefusal(call, cause, startedAtMs))) replay.calls.close(call);
     }
     this.#applying = [];
-    if (!isRecorded) replay.calls.close(call);
+  }
+
+  #batchFrom(first: AtomicCall): Call<TaskAsk>[] | Call<AtomicAsk>[] {
+    const { host, memory, replay, turns, space } = this.#delivery;
+    const { work } = this.#parts;
+    const startable = host.keeper.caller.supports("batchedCalls") ? work.startable() : [];
+    const later = startable.filter(isAtomic).filter(({ sequence }) => sequence > first.sequence);
+    const maxCount = space.batchMaxCount;
+    // A push that a retry has skipped may have to end first.
+    const isReady = ({ key, untilMs }: Call): boolean =>
+      untilMs <= turns.knownAtMs && replay.undos.pushes.of(key).length === 0;
+    return first.type === "atomic"
+      ? groupBatch(first, { later, isReady, maxCount })
+      : pushBatch(first, { later, isReady, maxCount: Math.min(maxCount, memory.pushed.maxCount) });
   }
 
   /** An atomic group does not wait like a task, since it may be larger than its queue. */

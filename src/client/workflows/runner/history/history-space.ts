@@ -28,6 +28,9 @@ interface SpaceParts {
   readonly caller: Pick<Caller, "supports">;
 }
 
+/** A call's first record without a value, and the allowances for its end and its undo. */
+const beginningMaxBytes = 2_048;
+
 export class HistorySpace {
   readonly #parts: SpaceParts;
 
@@ -64,6 +67,20 @@ export class HistorySpace {
     if (maps === undefined || maps.sums.resultBytes <= limits.itemAllowanceBytes) return Infinity;
     const bytes = Math.max(maps.ceilingBytes, this.#limitBytes) - this.#parts.turns.bytes;
     return Math.max(1, Math.floor(bytes / maps.sums.resultBytes));
+  }
+
+  /** The calls that may begin in one write. They are admitted together, so no limit may lie among them. */
+  get batchMaxCount(): number {
+    const { replay, turns, maxBytes } = this.#parts;
+    const free = this.#free;
+    const count = Math.min(
+      limits.callBatchMaxCount,
+      Math.min(free.bytes, this.#limitBytes - turns.bytes) / beginningMaxBytes,
+      free.count / 3,
+      recordsLimit(maxBytes) - this.#usage.counted,
+      replay.rules === 3 ? Infinity : limits.historyRecordsMaxCount - turns.records.length,
+    );
+    return Math.max(1, Math.floor(count));
   }
 
   /** Whether a record of a call that has begun fits. */
@@ -276,7 +293,7 @@ function fullError(cause: string, neededBytes: number): TrubaError {
   );
 }
 
-/** Tasks and groups are sent one after another, so their scope may end before their turn. */
+/** Tasks and groups may wait for the ones before them, so their scope may end before their turn. */
 function isSureToBegin({ type, places, scope }: Call): boolean {
   if (places.length > 0 || scope.item !== undefined) return false;
   if (type === "task" || type === "atomic") return scope.call === undefined;

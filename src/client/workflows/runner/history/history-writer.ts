@@ -88,7 +88,7 @@ export class HistoryWriter {
   }
 
   /**
-   * Passes the most recently counted entry to the code. It is decoded as in a replay; otherwise a
+   * Passes the next counted entry to the code. It is decoded as in a replay; otherwise a
    * Date would turn into a string only after a crash.
    */
   give({ text }: Entry): Promise<void> {

@@ -27,6 +27,8 @@ export type TurnEnd = Pick<
   "next" | "untilMs" | "data" | "version" | "final"
 > & { readonly handled?: Handled };
 
+type Mutable<Fields> = { -readonly [Name in keyof Fields]: Fields[Name] };
+
 type Handled = readonly { readonly workflow: string; readonly id: string }[];
 
 /** The names of this many children always fit a turn. */
@@ -148,12 +150,11 @@ export class Turns {
     while (this.hasUnwritten);
   }
 
-  /** Writes the record in one group with `requests`, and returns their responses. Flush first. */
-  async writeWith(entry: Unwritten, requests: readonly AnyRequest[]): Promise<readonly unknown[]> {
+  /** Writes the records in one group with `requests`. Flush first. */
+  async writeWith(entries: readonly Unwritten[], requests: readonly AnyRequest[]): Promise<void> {
     assert(!this.hasUnwritten, "a group is sent before an earlier record is written");
-    const responses = await this.#send({ entries: [entry], output: undefined }, {}, requests);
-    this.#count(entry);
-    return responses;
+    await this.#send({ entries, output: undefined }, {}, requests);
+    for (const entry of entries) this.#count(entry);
   }
 
   /**
@@ -251,36 +252,40 @@ export class Turns {
     { entries, output }: Pick<Slice, "entries" | "output">,
     { handled, ...end }: TurnEnd & { readonly seen?: number },
     others: readonly AnyRequest[] = [],
-  ): Promise<readonly unknown[]> {
+  ): Promise<void> {
     const { session, epoch } = this.#held;
-    const used = entries.flatMap((entry) => entry.used?.index ?? []);
-    const records = entries.flatMap((entry) => entry.record ?? []);
-    const replies = entries.filter(({ reply }) => reply !== undefined);
-    const namesSteps =
-      this.#running.length > 0 && end.next === undefined && this.#caller.supports("runningSteps");
-    const request = {
+    const request: Mutable<RequestOf<"workflow.turn">> = {
       session,
       epoch,
       seen: this.seen,
-      ...(records.length > 0 && { records }),
-      ...(entries.some((entry) => entry.needsRules3) && { rules: 3 }),
-      ...(output !== undefined && { output }),
-      ...(this.#unwrittenAttempts !== undefined && { attempts: this.#unwrittenAttempts }),
-      ...(used.length > 0 && { used: JSON.stringify(used) }),
-      ...(replies.length > 0 && { replies: replies.map(({ reply }) => reply).join("\n") }),
-      ...(namesSteps && { running: JSON.stringify(this.#running) }),
-      ...(handled !== undefined && { handled: JSON.stringify(handled) }),
       ...end,
     };
     const requests: AnyRequest[] = [{ verb: "workflow.turn", request }, ...others];
-    for (const { child } of entries)
-      if (child !== undefined) requests.push({ verb: "workflow.start", request: child });
+    const records: Uint8Array[] = [];
+    const used: number[] = [];
+    const replies: string[] = [];
+    for (const entry of entries) {
+      if (entry.record !== undefined) records.push(entry.record);
+      if (entry.used !== undefined) used.push(entry.used.index);
+      if (entry.reply !== undefined) replies.push(entry.reply);
+      if (entry.needsRules3) request.rules = 3;
+      if (entry.child !== undefined)
+        requests.push({ verb: "workflow.start", request: entry.child });
+    }
+    if (records.length > 0) request.records = records;
+    if (used.length > 0) request.used = JSON.stringify(used);
+    if (replies.length > 0) request.replies = replies.join("\n");
+    if (output !== undefined) request.output = output;
+    if (this.#unwrittenAttempts !== undefined) request.attempts = this.#unwrittenAttempts;
+    if (handled !== undefined) request.handled = JSON.stringify(handled);
+    if (this.#running.length > 0 && end.next === undefined && this.#caller.supports("runningSteps"))
+      request.running = JSON.stringify(this.#running);
     const sentAtMs = this.nowMs;
     const wasStale = this.#isStale;
     // A notice that arrives from now on may be newer than the response.
     this.#isStale = false;
     try {
-      const [answer, ...responses] = await this.persistently(async (fullWait) => {
+      const [answer] = await this.persistently(async (fullWait) => {
         this.#held.mustBeHeld();
         const options = { fullWait, extraMs: this.#held.extraRetryMs };
         if (requests.length > 1)
@@ -294,7 +299,6 @@ export class Turns {
       this.#learn(answer as ResponseOf<"workflow.turn">);
       this.heldAtMs = sentAtMs;
       if (this.#unwrittenAttempts === request.attempts) this.#unwrittenAttempts = undefined;
-      return responses;
     } catch (error) {
       this.#isStale ||= wasStale;
       throw error;

@@ -1,46 +1,57 @@
 /**
  * `ctx.atomic`, and the push of `ctx.task`: a group that is applied exactly once. On the run's
  * partition, the history record is written as part of the group. On another partition the group
- * includes a receipt instead, and the record is written afterward (machines/workflows/receipts.ts).
+ * includes a receipt instead, and the record is written afterward. So do the atomic groups of a batch.
  */
-import { assert, must } from "../../../../base/assert.ts";
-import { TrubaError } from "../../../../base/errors.ts";
+import { must } from "../../../../base/assert.ts";
+import { hasCode } from "../../../../base/errors.ts";
 import { limits } from "../../../../base/limits.ts";
 import { present } from "../../../../base/present.ts";
 import type { AnyRequest } from "../../../../protocol/verbs/requests.ts";
-import type { CallEvent } from "../../../../protocol/workflow-history.ts";
-import { isNodeFull, isTriedAgain } from "../../../caller.ts";
-import { refusalOf } from "../../../group.ts";
-import { withLibraryAdvice } from "../../../library-advice.ts";
-import { isSessionLoss, type SessionKeeper } from "../../../sessions/session-keeper.ts";
-import { Unstored } from "../../../sessions/next-operation.ts";
-import { placeOfAtomic } from "../../../resp/request-place.ts";
-import { requestsOfAtomic } from "../calls/call-inputs.ts";
+import type { SessionKeeper } from "../../../sessions/session-keeper.ts";
+import { placeOfAtomic, placeOfRequest } from "../../../resp/request-place.ts";
+import { inStepSpan, type Traced } from "../../../traced-caller.ts";
+import { payloadOfTask, requestsOfAtomic } from "../calls/call-inputs.ts";
 import type { Call } from "../calls/call-tree.ts";
 import type { AtomicAsk, TaskAsk } from "../calls/asks.ts";
-import type { CallOutcome, EventEncoder } from "../history/event-encoder.ts";
+import type { CallOutcome, Entry, EventEncoder } from "../history/event-encoder.ts";
 import type { HistoryWriter } from "../history/history-writer.ts";
 import type { RunKeys } from "../calls/run-keys.ts";
 import { checkTask, pushRequestOf } from "../calls/tasks.ts";
 import type { Turns } from "../history/turns.ts";
+import { AtomicFailure, classifyError, refusedIndex } from "./atomic-failure.ts";
+import type { AtomicCall } from "./call-batch.ts";
+import type { Receipt, Receipts } from "./receipts.ts";
 
 interface AtomicParts {
   readonly keeper: SessionKeeper;
+  readonly id: string;
   readonly turns: Turns;
   readonly encoder: EventEncoder;
   readonly history: HistoryWriter;
   readonly keys: RunKeys;
+  readonly receipts: Receipts;
+  readonly pushed: PushExperience;
 }
 
-export type AtomicCall = Call<AtomicAsk> | Call<TaskAsk>;
-
-/** Whether the call has a group that is still to be applied. */
-export function isAtomic(call: Call): call is AtomicCall {
-  return call.type === "atomic" || (call.type === "task" && call.begun === undefined);
+/** What a run's earlier pushes have shown. It only saves requests. */
+export interface PushExperience {
+  /** The size of the next batch. It is small while a queue is nearly full. */
+  maxCount: number;
+  /** The queues on other partitions. */
+  remoteQueues?: Set<string>;
 }
 
-/** The group itself is at fault, so the call fails with `cause`. Other errors end the delivery. */
-export class AtomicFailure extends Error {}
+/** The group itself is at fault, so its call fails with `cause`. Other errors end the delivery. */
+export interface Refusal {
+  readonly call: AtomicCall;
+  readonly cause: unknown;
+}
+
+interface CallGroup extends Receipt {
+  readonly call: AtomicCall;
+  readonly requests: AnyRequest[];
+}
 
 export class AtomicSteps {
   readonly #parts: AtomicParts;
@@ -49,130 +60,210 @@ export class AtomicSteps {
     this.#parts = parts;
   }
 
-  /** Applies and records the group; false if the history is full. Flush the turns first. */
-  async apply(call: AtomicCall): Promise<boolean> {
-    const { keeper, turns, encoder, history, keys } = this.#parts;
-    const done = this.#outcomeOf(call);
-    if (!history.maybeAdmit(call)) return false;
-    const requests = await requestsOf(call, this.#parts);
-    const entry = must(encoder.entry(call, done));
+  /**
+   * Applies and records the first call, which must be admitted, and as many of the others as it can.
+   * The remaining ones stay due. Flush the turns first.
+   */
+  async apply(calls: readonly Call<TaskAsk>[] | readonly Call<AtomicAsk>[]): Promise<Refusal[]> {
+    const first = must(calls[0]);
     try {
-      await turns.writeWith(entry, requests);
-      await history.give(entry);
-      return true;
+      const groups = calls.length === 1 ? [] : await this.#groupsOf(calls);
+      if (groups.length < 2)
+        await this.#inSpan(first, async () => this.#applyAll([await this.#groupOf(first)]));
+      else if (first.type === "task") await this.#pushAll(groups);
+      else return await this.#applyEach(groups);
+      return [];
     } catch (error) {
-      if (!(error instanceof TrubaError) || error.code !== "CROSSSLOT")
-        throw classifyError(error, call);
+      if (!(error instanceof AtomicFailure)) throw error;
+      return [{ call: first, cause: error.cause }];
     }
-    const receipt = this.#receipt(keys.ofCall(call), slotOfAtomic(requests));
-    try {
-      const first = { verb: "workflow.receipt", request: receipt } as const;
-      await turns.persistently((fullWait) =>
-        keeper.caller.atomic([first, ...requests], { fullWait }),
-      );
-    } catch (error) {
-      const refusal = refusalOf(error);
-      if (refusal?.index !== 0 || refusal.code !== "EXISTS") throw classifyError(error, call);
-      await this.#maybeCheckTask(done);
-    }
-    await this.#record(call, done, receipt.slot);
-    return true;
   }
 
   /**
-   * Takes over a call that has no outcome in the history. If a previous worker applied its group,
-   * that is recorded. Otherwise that worker is fenced off, since the call may still fail.
+   * Takes over calls that have no outcome in the history, and returns those that a previous worker
+   * has applied. For the others that worker is fenced off, since they may still fail.
    */
-  async takeOver(call: AtomicCall): Promise<void> {
-    const { keeper, turns, keys } = this.#parts;
-    const requests = await requestsOf(call, this.#parts).catch(() => undefined);
-    if (requests === undefined) return;
-    const request = { ...this.#receipt(keys.ofCall(call), slotOfAtomic(requests)), fence: true };
-    try {
-      await turns.persistently((fullWait) =>
-        keeper.caller.call("workflow.receipt", request, { fullWait }),
-      );
-    } catch (error) {
-      if (!(error instanceof TrubaError) || error.code !== "EXISTS") throw error;
-      const done = this.#outcomeOf(call);
-      await this.#maybeCheckTask(done);
-      await this.#record(call, done, request.slot);
+  async takeOver(calls: readonly AtomicCall[]): Promise<AtomicCall[]> {
+    const { turns, receipts, history } = this.#parts;
+    const found = await Promise.all(
+      calls.map(async (call) => {
+        const group = await this.#groupOf(call).catch(() => undefined);
+        return group !== undefined && (await receipts.existsOrFence(group)) ? [group] : [];
+      }),
+    );
+    for (const group of found.flat()) {
+      await history.addValues();
+      if (turns.hasUnwritten) await turns.flush();
+      await this.#recordEarlier(group);
     }
+    return found.flat().map(({ call }) => call);
   }
 
-  /** The previous worker may have stopped right after it wrote this last event. */
-  async expireLastReceipt(event: CallEvent): Promise<void> {
-    const key = (event.event === "begun" && event.task?.call) || this.#parts.keys.ofCall(event);
-    if (event.slot !== undefined) await this.#expireReceipt(key, event.slot);
+  /** Ends before the first call that must be sent alone. */
+  async #groupsOf(calls: readonly AtomicCall[]): Promise<CallGroup[]> {
+    const groups: CallGroup[] = [];
+    let bytes = 0;
+    for (const call of calls) {
+      const group = await this.#groupOf(call).catch(() => undefined);
+      // Without a key, an operation takes its partition from the run's turn.
+      if (group === undefined || (call.type === "atomic" && !group.requests.every(hasSlot))) break;
+      if (groups.length > 0 && this.#parts.history.space.admit(call) !== undefined) break;
+      groups.push(group);
+      if (call.type === "task") bytes += (await payloadOfTask(call)).length;
+      if (bytes > limits.callBatchMaxBytes) break;
+    }
+    return groups;
   }
 
-  #outcomeOf(call: AtomicCall): CallOutcome {
-    const { keeper, turns, keys } = this.#parts;
-    if (call.type === "atomic") return { event: "done", startedAtMs: turns.nowMs };
-    const grace = keeper.caller.supports("taskStops") && present({ graceMs: call.graceMs });
-    return { event: "begun", ...grace, task: { queue: call.push.queue, call: keys.ofCall(call) } };
-  }
-
-  /** A restored backup may have the receipt of a task whose reply it lacks. */
-  async #maybeCheckTask(outcome: CallOutcome): Promise<void> {
-    const { keeper, keys } = this.#parts;
-    if (outcome.event === "begun") await checkTask(keeper.caller, keys, must(outcome.task));
-  }
-
-  /** Call only once the call's record is durable, and before writing any later record. */
-  async #expireReceipt(key: string, slot: number): Promise<void> {
-    const { keeper, turns } = this.#parts;
-    assert(!turns.hasUnwritten, "a receipt expires while a record is unwritten");
-    // The expiry must count from a time at which the record was written.
-    while (turns.isStale) await turns.flush();
-    const request = { ...this.#receipt(key, slot), expire: true };
-    await turns.persistently((fullWait) =>
-      keeper.caller.call("workflow.receipt", request, { fullWait }),
+  /** Each push has its own span, whose context its task stores. Only the first can fail. */
+  async #pushAll(groups: readonly CallGroup[]): Promise<void> {
+    const traced: CallGroup[] = [];
+    const applied = Promise.resolve().then(() => this.#applyAll(traced));
+    const ended = applied.catch(() => {});
+    await Promise.all(
+      groups.map((group, at) =>
+        this.#inSpan(group.call, (trace) => {
+          traced.push(trace === undefined ? group : withTrace(group, trace));
+          return at === 0 ? applied : ended;
+        }),
+      ),
     );
   }
 
-  /** Writes the history record of a group whose receipt exists. */
-  async #record(call: Call, done: CallOutcome, slot: number): Promise<void> {
-    const { turns, encoder, history, keys } = this.#parts;
-    const entry = must(encoder.entry(call, { ...done, slot }));
-    await turns.writeWith(entry, []);
-    await this.#expireReceipt(keys.ofCall(call), slot);
-    await history.give(entry);
+  /** Applies the groups as one, and records them. If a later one is at fault, none is applied. */
+  async #applyAll(groups: readonly CallGroup[]): Promise<void> {
+    const { history, receipts, pushed } = this.#parts;
+    let entries: Entry[] | undefined;
+    let isNew: boolean;
+    try {
+      entries = await this.#maybeApplyHere(groups);
+      isNew = entries !== undefined || (await receipts.applyWith(groups));
+    } catch (error) {
+      return this.#shrinkOrThrow(error, groups);
+    }
+    if (groups.length === pushed.maxCount) pushed.maxCount *= 2;
+    if (!isNew) await this.#recordEarlier(must(groups[0]));
+    else if (entries === undefined) await this.#record(groups);
+    else for (const entry of entries) await history.give(entry);
   }
 
-  #receipt(receipt: string, slot: number): { receipt: string; slot: number; untilMs: number } {
-    return { receipt, slot, untilMs: this.#parts.turns.knownAtMs + limits.receiptWindowMs };
+  /** Throws unless a smaller batch may succeed. The next one ends before the push that is at fault. */
+  #shrinkOrThrow(error: unknown, groups: readonly CallGroup[]): void {
+    const { call } = must(groups[0]);
+    const classified = classifyError(error, call);
+    if (call.type === "atomic" || !(classified instanceof AtomicFailure)) throw classified;
+    const index = refusedIndex(error);
+    // The pushes follow one turn, or each follows its receipt.
+    const at = index && (this.#isRemote(call) ? Math.floor(index / 2) : index - 1);
+    this.#parts.pushed.maxCount = Math.max(1, at ?? 0);
+    if (at === 0 || groups.length === 1) throw classified;
   }
-}
 
-function slotOfAtomic(requests: readonly AnyRequest[]): number {
-  const { slot } = placeOfAtomic(requests);
-  return typeof slot === "number" ? slot : 0;
-}
+  /** Returns their written entries, or `undefined` if they are not on the run's partition. */
+  async #maybeApplyHere(groups: readonly CallGroup[]): Promise<Entry[] | undefined> {
+    const { turns, pushed } = this.#parts;
+    const { call } = must(groups[0]);
+    if (this.#isRemote(call)) return undefined;
+    const entries = this.#entriesOf(groups, false);
+    const requests = groups.flatMap((group) => group.requests);
+    try {
+      await turns.writeWith(entries, requests);
+      return entries;
+    } catch (error) {
+      if (!hasCode(error, "CROSSSLOT")) throw error;
+      if (call.type === "task") (pushed.remoteQueues ??= new Set()).add(call.push.queue);
+      return undefined;
+    }
+  }
 
-/** Rejects with {@link AtomicFailure}. */
-async function requestsOf(call: AtomicCall, { keeper, keys }: AtomicParts): Promise<AnyRequest[]> {
-  try {
+  /** Sends all groups at once, each with its receipt, and records those that were applied. */
+  async #applyEach(groups: readonly CallGroup[]): Promise<Refusal[]> {
+    const errors = new Map<AtomicCall, unknown>();
+    await Promise.all(
+      groups.map((group) =>
+        this.#inSpan(group.call, () => this.#parts.receipts.applyWith([group])).catch(
+          (error: unknown) => errors.set(group.call, classifyError(error, group.call)),
+        ),
+      ),
+    );
+    await this.#record(groups.filter(({ call }) => !errors.has(call)));
+    return groups.flatMap(({ call }) => {
+      const error = errors.get(call);
+      if (error instanceof AtomicFailure) return [{ call, cause: error.cause }];
+      if (errors.has(call)) throw error;
+      return [];
+    });
+  }
+
+  /** A restored backup may have the receipt of a task whose reply it lacks. */
+  async #recordEarlier(group: CallGroup): Promise<void> {
+    const { keeper, keys } = this.#parts;
+    const { call, key } = group;
     if (call.type === "task")
-      return [{ verb: "workflow.pushtask", request: await pushRequestOf(call, keys) }];
-    return await requestsOfAtomic(call, keeper);
-  } catch (cause) {
-    throw new AtomicFailure("", { cause });
+      await checkTask(keeper.caller, keys, { queue: call.push.queue, call: key });
+    await this.#record([group]);
+  }
+
+  /** Writes the history records of groups whose receipts exist. */
+  async #record(groups: readonly CallGroup[]): Promise<void> {
+    const { turns, receipts, history } = this.#parts;
+    if (groups.length === 0) return;
+    const entries = this.#entriesOf(groups, true);
+    await turns.writeWith(entries, []);
+    await receipts.expire(groups);
+    for (const entry of entries) await history.give(entry);
+  }
+
+  #entriesOf(groups: readonly CallGroup[], hasReceipts: boolean): Entry[] {
+    const { keeper, turns, encoder } = this.#parts;
+    const atMs = turns.nowMs;
+    const hasGrace = keeper.caller.supports("taskStops");
+    return groups.map(({ call, key, slot }) => {
+      const outcome: CallOutcome =
+        call.type === "atomic"
+          ? { event: "done", startedAtMs: atMs }
+          : {
+              event: "begun",
+              ...(hasGrace && present({ graceMs: call.graceMs })),
+              task: { queue: call.push.queue, call: key },
+            };
+      return must(encoder.entry(call, { ...outcome, atMs, ...(hasReceipts && { slot }) }));
+    });
+  }
+
+  #isRemote(call: AtomicCall): boolean {
+    return call.type === "task" && this.#parts.pushed.remoteQueues?.has(call.push.queue) === true;
+  }
+
+  /** Rejects with {@link AtomicFailure}. */
+  async #groupOf(call: AtomicCall): Promise<CallGroup> {
+    const { keeper, keys } = this.#parts;
+    try {
+      const requests: AnyRequest[] =
+        call.type === "task"
+          ? [{ verb: "workflow.pushtask", request: await pushRequestOf(call, keys) }]
+          : await requestsOfAtomic(call, keeper);
+      const { slot } = placeOfAtomic(requests);
+      return { call, requests, key: keys.ofCall(call), slot: typeof slot === "number" ? slot : 0 };
+    } catch (cause) {
+      throw new AtomicFailure("", { cause });
+    }
+  }
+
+  #inSpan<T>(call: AtomicCall, run: (trace?: Traced) => Promise<T>): Promise<T> {
+    const { keeper, id } = this.#parts;
+    const facts = { operation: call.type, destination: call.name, id, attempt: call.attempts + 1 };
+    return inStepSpan(keeper.caller, facts, run);
   }
 }
 
-/** The error as an {@link AtomicFailure}, if the user's operations caused it. */
-function classifyError(thrown: unknown, { type }: AtomicCall): unknown {
-  const error = thrown instanceof Unstored ? thrown.cause : thrown;
-  if (!(error instanceof TrubaError)) return thrown;
-  const refusal = refusalOf(error);
-  // The first operation is the turn or the receipt.
-  const isRunLost = refusal?.index === 0 || error.code === "CLOSED" || isSessionLoss(error.code);
-  if (isRunLost || isNodeFull(error) || isTriedAgain(thrown)) return thrown;
-  if (refusal === undefined) return new AtomicFailure("", { cause: error });
-  const text =
-    type === "task"
-      ? withLibraryAdvice(refusal.code, refusal.text)
-      : `operation ${refusal.index - 1} was refused, nothing was applied: ${refusal.text}`;
-  return new AtomicFailure("", { cause: new TrubaError(refusal.code as TrubaError["code"], text) });
+function hasSlot(request: AnyRequest): boolean {
+  return typeof placeOfRequest(request)?.slot === "number";
+}
+
+function withTrace(group: CallGroup, trace: Traced): CallGroup {
+  const requests = group.requests.map(
+    ({ verb, request }) => ({ verb, request: { ...trace, ...request } }) as AnyRequest,
+  );
+  return { ...group, requests };
 }

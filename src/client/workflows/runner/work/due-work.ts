@@ -30,36 +30,41 @@ export class DueWork {
 
   /** The work that has yet to start, now or after a back-off. */
   pending(): Call[] {
-    const { replay, turns, steps, gate } = this.#parts;
-    const { calls, end, exhausted } = replay;
-    if (end?.isAbrupt) return [];
-    const isCancelling = turns.cancelRequest !== undefined;
-    return calls.index.work.list().filter((call) => {
-      if (call.state !== "active" || steps.running.has(call) || exhausted.has(call)) return false;
-      const hasFailed = end?.next === "failed";
-      // A failed run undoes nothing, but a scope that has begun to stop completes that.
-      if (call.type === "undo")
-        return !hasFailed || call.scope.path.some(({ isEnding }) => isEnding);
-      return gate.mayBegin(call) && !isCancelling && stopperOf(call) === undefined;
-    });
+    const { calls, end } = this.#parts.replay;
+    return end?.isAbrupt ? [] : calls.index.work.list().filter(this.#isPending);
   }
 
   /** Of the {@link pending} work, that whose scopes are within their deadlines. */
   startable(): Call[] {
-    const { knownAtMs } = this.#parts.turns;
-    // A write may show that a scope's deadline has passed, before its timeout is recorded.
-    const isLate = ({ type, scope }: Call): boolean =>
-      type !== "undo" &&
-      scope.path.some(({ call }) => call?.begun !== undefined && call.untilMs <= knownAtMs);
-    return this.pending().filter((call) => !isLate(call));
+    return this.pending().filter(this.#isInTime);
   }
 
   /** Of the {@link startable} work, that which may start now. */
   due(): Call[] {
-    const { turns, pushes, tasks } = this.#parts;
-    const { knownAtMs } = turns;
-    return withoutLaterPushes(this.startable()).filter(
-      (call) => pushes.untilMsOf(call) <= knownAtMs && !tasks.isHeldBack(call),
-    );
+    return withoutLaterPushes(this.startable()).filter(this.#isDue);
   }
+
+  readonly #isPending = (call: Call): boolean => {
+    const { replay, turns, steps, gate } = this.#parts;
+    const { end, exhausted } = replay;
+    if (call.state !== "active" || steps.running.has(call) || exhausted.has(call)) return false;
+    // A failed run undoes nothing, but a scope that has begun to stop completes that.
+    if (call.type === "undo")
+      return end?.next !== "failed" || call.scope.path.some(({ isEnding }) => isEnding);
+    const isCancelling = turns.cancelRequest !== undefined;
+    return gate.mayBegin(call) && !isCancelling && stopperOf(call) === undefined;
+  };
+
+  /** A write may show that a scope's deadline has passed, before its timeout is recorded. */
+  readonly #isInTime = ({ type, scope }: Call): boolean => {
+    if (type === "undo") return true;
+    for (const { call } of scope.path)
+      if (call?.begun !== undefined && call.untilMs <= this.#parts.turns.knownAtMs) return false;
+    return true;
+  };
+
+  readonly #isDue = (call: Call): boolean => {
+    const { turns, pushes, tasks } = this.#parts;
+    return pushes.untilMsOf(call) <= turns.knownAtMs && !tasks.isHeldBack(call);
+  };
 }

@@ -1,15 +1,15 @@
 /**
  * Pushes a run's tasks to each queue in the order of their calls, and waits while a queue is full.
  *
- * Only the first unpushed call of a queue is tried, so the order follows from the history. A refusal
- * changes nothing that the code can see. It is recorded only so that `get` can show it, and each
- * delivery tries again.
+ * Only the first unpushed call of a queue is tried, alone or at the head of a batch, so the order
+ * follows from the history. A refusal changes nothing that the code can see. It is recorded only so
+ * that `get` can show it, and each delivery tries again.
  */
 import { TrubaError } from "../../../../base/errors.ts";
 import { limits } from "../../../../base/limits.ts";
 import { without } from "../../../../base/present.ts";
 import { randomBelow } from "../../../../base/random.ts";
-import type { AtomicCall } from "./atomic-step.ts";
+import type { AtomicCall } from "./call-batch.ts";
 import type { Call } from "../calls/call-tree.ts";
 import type { TaskAsk } from "../calls/asks.ts";
 import type { HistoryWriter } from "../history/history-writer.ts";
@@ -52,7 +52,8 @@ export class PushOrder {
 
   /**
    * The calls that a previous worker may have applied without recording that. It cannot have passed
-   * one of `startable`, except that version 0.6.0 passes a call with a recorded attempt.
+   * one of `startable`, except that version 0.6.0 passes a call with a recorded attempt. If it has
+   * applied a push, ask again: the next one may have been in the same batch.
    */
   inDoubt(open: AtomicCall[], startable: readonly Call[]): AtomicCall[] {
     // Other calls were startable before the retry.

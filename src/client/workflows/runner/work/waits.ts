@@ -87,6 +87,12 @@ export class Waits {
     });
   }
 
+  /** If not, {@link advance} has nothing to do. */
+  get hasAny(): boolean {
+    const { index } = this.#parts.replay.calls;
+    return index.unbegun.size + index.waits.size + this.#parts.turns.signals.size > 0;
+  }
+
   /** Begins the new waits, and ends the first one that can. Returns whether the code has run. */
   async advance(): Promise<boolean> {
     const { replay, turns } = this.#parts;
