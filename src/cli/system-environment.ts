@@ -6,7 +6,9 @@ import { NodeNetwork } from "../base/network/node-network.ts";
 import { SystemClock } from "../base/time/system-clock.ts";
 import { SystemRandom } from "../base/system-random.ts";
 
-export function systemEnvironment(logger: Logger = silentLogger): Environment {
+export function systemEnvironment(
+  logger: Logger = silentLogger,
+): Environment & { readonly files: NodeFileSystem } {
   return {
     clock: new SystemClock(),
     random: new SystemRandom(),

@@ -4,9 +4,9 @@
  * Each call is a message, and so is its result. The bytes of a write pass through shared memory, which
  * the caller leaves alone until it has the result.
  */
-import { constants } from "node:fs";
+import { constants, fdatasyncSync, writeSync } from "node:fs";
 import { Worker } from "node:worker_threads";
-import { must } from "../assert.ts";
+import { assert, must } from "../assert.ts";
 import { Fifo } from "../fifo.ts";
 import { type LogWrite, logWriteMaxBytes } from "./log-file.ts";
 
@@ -102,6 +102,10 @@ export class LogThread {
     return thread;
   }
 
+  get isIdle(): boolean {
+    return this.#calls.length === 0 && this.#failure === undefined;
+  }
+
   /** Calls the synchronous form of a function of `node:fs`. Descriptors belong to the thread. */
   call(name: FileFunction, ...args: unknown[]): Promise<unknown> {
     return this.#enqueue(() => this.#worker.postMessage([name, ...args], []));
@@ -125,7 +129,19 @@ export class LogThread {
   }
 
   write(descriptor: number, write: LogWrite): Promise<unknown> {
-    return this.#enqueue(() => this.#send(descriptor, write));
+    return this.#enqueue(() => {
+      const { position, syncs } = write;
+      this.#worker.postMessage(["write", descriptor, this.#copy(write), position, syncs], []);
+    });
+  }
+
+  /** Makes the same calls as {@link write} on the caller's thread. Throws the system's error. */
+  writeInline(descriptor: number, write: LogWrite): void {
+    assert(this.isIdle, "a write passes a call of the log's thread");
+    const length = this.#copy(write);
+    for (let done = 0; done < length;)
+      done += writeSync(descriptor, this.#bytes, done, length - done, write.position + done);
+    if (write.syncs) fdatasyncSync(descriptor);
   }
 
   /** Resolves when the thread can no longer touch a file. Pending calls reject. */
@@ -135,13 +151,14 @@ export class LogThread {
     await this.#worker.terminate();
   }
 
-  #send(descriptor: number, { parts, position, syncs }: LogWrite): void {
+  /** Returns the length of the write. */
+  #copy({ parts }: LogWrite): number {
     let length = 0;
     for (const part of parts) {
       this.#bytes.set(part, length);
       length += part.length;
     }
-    this.#worker.postMessage(["write", descriptor, length, position, syncs], []);
+    return length;
   }
 
   #enqueue(send: Call["send"]): Promise<unknown> {

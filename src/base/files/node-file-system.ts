@@ -22,6 +22,7 @@ import { type LockOptions, OwnedDirectory } from "../ownership/owned-directory.t
 import { present } from "../present.ts";
 import { LogThread } from "./log-thread.ts";
 import { PlainLogDisk } from "./plain-log-disk.ts";
+import type { QuickWrites } from "./quick-writes.ts";
 import { ThreadLogDisk } from "./thread-log-disk.ts";
 
 const openFlags = { read: "r", write: "r+", create: "wx+" } as const;
@@ -53,6 +54,8 @@ const changingInodes: ReadonlySet<number> = new Set(
 const blockMaxBytes = 65_536;
 
 export class NodeFileSystem implements FileSystem {
+  /** Returns an object while the log may block the event loop with quick syncs. */
+  quickWrites = (): QuickWrites | undefined => undefined;
   readonly #platform: NodeJS.Platform;
   readonly #logger: Logger;
   readonly #locking: LockOptions;
@@ -90,6 +93,7 @@ export class NodeFileSystem implements FileSystem {
         files: this,
         platform: this.#platform,
         lock: this.lockOf(directory),
+        quickWrites: () => this.quickWrites(),
         handles: this.#handles,
         onRenamed: (from, to) => this.#renamed(from, to),
         onDirectorySyncFailed: (path, error) => this.#directorySyncFailed(path, error),

@@ -7,12 +7,15 @@ import type { FileSystem, LogDisk } from "./file-system.ts";
 import { type LogDescriptor, LogFile, type LogWrite, readLogFileStart } from "./log-file.ts";
 import type { LogThread } from "./log-thread.ts";
 import { withPath } from "./node-file-handle.ts";
+import type { QuickWrites } from "./quick-writes.ts";
 
 interface Parts {
   readonly thread: LogThread;
   readonly files: FileSystem;
   readonly platform: NodeJS.Platform;
   readonly lock: OwnedDirectory | undefined;
+  /** Absent while no write may block the event loop. */
+  readonly quickWrites: () => QuickWrites | undefined;
   /** The file system's open files, whose errors name their current path. */
   readonly handles: Set<{ path: string }>;
   readonly onRenamed: (from: string, to: string) => void;
@@ -111,16 +114,47 @@ class ThreadDescriptor implements LogDescriptor {
     parts.handles.add(this);
   }
 
-  async write(write: LogWrite): Promise<void> {
+  write(write: LogWrite): Promise<void> | undefined {
+    const { thread, quickWrites } = this.#parts;
+    const quick = quickWrites();
+    if (quick?.admits(write) !== true || !thread.isIdle) return this.#writeInThread(write);
+    const ended = quick.begin();
+    if (!quick.isDiskQuick) return this.#writeInThread(write).then(ended);
+    try {
+      this.#writeInline(write);
+    } catch (error) {
+      return Promise.reject(error);
+    }
+    ended();
+    return undefined;
+  }
+
+  async #writeInThread(write: LogWrite): Promise<void> {
     const { thread, lock } = this.#parts;
-    const descriptor = must(this.#descriptor, "a file of the log is used after it was closed");
-    lock?.checkAfterPause();
+    const descriptor = this.#checkedDescriptor();
     try {
       await thread.write(descriptor, write);
     } catch (error) {
       throw withPath(error, this.path);
     }
     if (write.syncs) lock?.checkAfterSync();
+  }
+
+  #writeInline(write: LogWrite): void {
+    const { thread, lock } = this.#parts;
+    const descriptor = this.#checkedDescriptor();
+    try {
+      thread.writeInline(descriptor, write);
+    } catch (error) {
+      throw withPath(error, this.path);
+    }
+    lock?.checkAfterSync();
+  }
+
+  #checkedDescriptor(): number {
+    const descriptor = must(this.#descriptor, "a file of the log is used after it was closed");
+    this.#parts.lock?.checkAfterPause();
+    return descriptor;
   }
 
   async close(): Promise<void> {

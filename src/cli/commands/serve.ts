@@ -21,6 +21,7 @@ import { isWildcard } from "../../cluster/joining/join.ts";
 import type { Deliveries } from "../../delivery/deliveries.ts";
 import type { Links } from "../../documents/links/links.ts";
 import { documentLinks } from "../../node/document-links.ts";
+import { QuickWrites } from "../../base/files/quick-writes.ts";
 import { Node } from "../../node/node.ts";
 import { conflictingOption } from "../../node/identity/option-conflict.ts";
 import { warnOfUpgrade } from "../../node/upgrade.ts";
@@ -143,6 +144,9 @@ export async function runServe({ flags, unplaced, version }: ServeArguments): Pr
       kinds: loaded.sections.sessions,
       documents: { historyDays: values.documentHistoryDays },
     });
+    const quickWrites = new QuickWrites(environment.clock);
+    // In a cluster, a stalled sync on the event loop would also stop the heartbeats.
+    environment.files.quickWrites = () => (node.requests.isAlone ? quickWrites : undefined);
     await notice.endRestore();
     const load: ReloadParts["load"] = (files) =>
       loadConfiguration({ flags, unplaced, environment: process.env, files, isForNode: true });
