@@ -131,6 +131,8 @@ export interface Channel {
   readonly isNodeReady?: boolean;
   /** The log is in PostgreSQL, so the node does not take work back when it loses its quorum. */
   readonly isOnDatabase?: boolean;
+  /** The node is in another process, and works on one request while this one prepares the next. */
+  readonly isPipelined?: boolean;
   /** How often the channel has switched to another node. */
   readonly moves?: number;
   /** The channel is looking for another node, which the next request would go to. */

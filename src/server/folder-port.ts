@@ -3,8 +3,6 @@ import { must } from "../base/assert.ts";
 import type { Environment } from "../base/environment.ts";
 import { NodeFileSystem } from "../base/files/node-file-system.ts";
 import { limits } from "../base/limits.ts";
-import { PairedConnection } from "../base/network/connection-pair.ts";
-import type { Connection } from "../base/network/network.ts";
 import type { SharedDirectory } from "../base/ownership/shared-directory.ts";
 import { SharedListener } from "../base/ownership/shared-listener.ts";
 import { Node, type NodeOptions } from "../node/node.ts";
@@ -75,12 +73,7 @@ export async function ownFolder(parts: OwnerParts): Promise<Ownership> {
     await node.stop();
     if (archive?.closeError !== undefined) throw archive.closeError;
   };
-  const connect = (): Connection => {
-    const [client, server] = PairedConnection.pair(environment.clock);
-    port.accept(server);
-    return client;
-  };
-  return { node, connect, stop };
+  return { node, connect: () => port.connect(), stop };
 }
 
 /** A command that only this socket has. */

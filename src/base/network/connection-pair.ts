@@ -32,7 +32,7 @@ export class PairedConnection implements Connection {
     this.#clock = clock;
   }
 
-  static pair(clock: Clock): [Connection, Connection] {
+  static pair(clock: Clock): [PairedConnection, PairedConnection] {
     const [one, other] = [new PairedConnection(clock), new PairedConnection(clock)];
     one.#peer = other;
     other.#peer = one;
@@ -42,6 +42,11 @@ export class PairedConnection implements Connection {
   get bufferedBytes(): number {
     const corkedBytes = this.#corked?.reduce((sum, { length }) => sum + length, 0) ?? 0;
     return corkedBytes + Math.max(0, this.#peer.#inboxBytes - windowBytes);
+  }
+
+  /** Whether this end may send, and the other has received all that it has sent. */
+  get isReceived(): boolean {
+    return this.#sending === "open" && this.#corked === undefined && this.#peer.#inbox.length === 0;
   }
 
   bind(events: ConnectionEvents): void {

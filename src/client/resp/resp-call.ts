@@ -4,7 +4,7 @@ import { must } from "../../base/assert.ts";
 import { TrubaError } from "../../base/errors.ts";
 import type { AnyRequest } from "../../protocol/verbs/requests.ts";
 import { RespError, type RespReply } from "../../protocol/resp/resp-reply.ts";
-import type { ReplySink, RespLink } from "./resp-link.ts";
+import type { DirectSink, ReplySink, RespLink } from "./resp-link.ts";
 import { writeRequest } from "./resp-requests.ts";
 import { badAnswer, errorIn, responseIn } from "./resp-responses.ts";
 
@@ -22,6 +22,8 @@ export interface Unsent {
 export interface RespExchange {
   /** See {@link Unsent.keepsWaiting}. */
   readonly keepsWaiting?: boolean;
+  /** Tries {@link RespLink.maybePass} instead of `write`. */
+  maybePass?(link: RespLink, sink: DirectSink): boolean;
   write(link: RespLink): void;
   /** Converts the reply to a response, or throws TrubaError. */
   read(reply: RespReply): object;
@@ -29,7 +31,7 @@ export interface RespExchange {
   abandoned?(response: object): void;
 }
 
-export class RespCall implements Unsent, ReplySink {
+export class RespCall implements Unsent, DirectSink {
   readonly endMs: number;
   readonly response: Promise<object>;
   readonly #exchange: RespExchange;
@@ -51,7 +53,7 @@ export class RespCall implements Unsent, ReplySink {
   }
 
   send(link: RespLink): void {
-    if (this.#caller === undefined) return;
+    if (this.#caller === undefined || this.#exchange.maybePass?.(link, this) === true) return;
     const { bytes } = link.out;
     try {
       this.#exchange.write(link);
@@ -65,13 +67,16 @@ export class RespCall implements Unsent, ReplySink {
 
   reply(value: RespReply): void {
     try {
-      const response = this.#exchange.read(value);
-      if (this.#caller === undefined) this.#exchange.abandoned?.(response);
-      else this.#caller.resolve(response);
-      this.#settled();
+      this.respond(this.#exchange.read(value));
     } catch (error) {
       this.refuse(error as TrubaError);
     }
+  }
+
+  respond(response: object): void {
+    if (this.#caller === undefined) this.#exchange.abandoned?.(response);
+    else this.#caller.resolve(response);
+    this.#settled();
   }
 
   refuse(error: Error): void {

@@ -155,6 +155,10 @@ export class RespChannel implements Channel {
     return this.#heartbeat?.schema !== undefined;
   }
 
+  get isPipelined(): boolean {
+    return this.#options.isInNodeProcess?.() !== true;
+  }
+
   get isNodeReady(): boolean {
     return this.#failover.link?.heartbeat?.ready === true;
   }
@@ -167,6 +171,7 @@ export class RespChannel implements Channel {
     const asked = { verb, request } as AnyRequest;
     if (isBlocking(asked)) return this.#wait(asked, options) as Promise<ResponseOf<V>>;
     const exchange: RespExchange = {
+      maybePass: (link, sink) => link.maybePass(asked, options.requestId, sink),
       write: ({ out }) => writeRequest(out, asked, options.requestId),
       read: isDocumentVerb(verb) ? documentResponseIn : responseIn,
       abandoned: (response) => giveBack(this, asked, response),

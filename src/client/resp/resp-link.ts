@@ -7,11 +7,14 @@ import { afterSilence, type Clock, type Timer } from "../../base/time/clock.ts";
 import { errorText, systemErrorCode, TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import type { Address, Connection, Dialer } from "../../base/network/network.ts";
+import type { DirectAnswer, DirectWrites } from "../../protocol/direct-writes.ts";
+import type { AnyRequest } from "../../protocol/verbs/requests.ts";
 import type { Heartbeat } from "../../protocol/heartbeat.ts";
 import { RespError, RespPush, type RespReply } from "../../protocol/resp/resp-reply.ts";
 import { RespReplyDecoder } from "../../protocol/resp/resp-reply-decoder.ts";
 import { addressText } from "../../base/network/addresses.ts";
 import type { LogTime } from "../../base/time/log-time.ts";
+import { YoungSet } from "../../base/young-map.ts";
 import { RequestBuffer } from "./request-buffer.ts";
 import { badAnswer, responseIn, textIn } from "./resp-responses.ts";
 
@@ -24,6 +27,11 @@ export interface ReplySink {
   reply(value: RespReply): void;
   /** Called when the connection is lost before the reply arrives. */
   lost?(): void;
+}
+
+/** A write that a node in this thread can take as it is. */
+export interface DirectSink extends ReplySink {
+  respond(response: object): void;
 }
 
 export interface LinkOwner {
@@ -80,11 +88,13 @@ export class RespLink {
   askedCount = 0;
   readonly #network: Dialer;
   readonly #clock: Clock;
-  readonly #connection: Connection;
-  readonly #decoder = new RespReplyDecoder();
+  readonly #connection: Connection & Partial<DirectWrites>;
+  readonly #decoder = new RespReplyDecoder({ namesKeys: true });
   /** Sinks in the order of their requests; those before `#answered` have had their reply. */
   #sinks: ReplySink[] = [];
   #answered = 0;
+  /** The unanswered requests of {@link maybePass}. Their replies do not pass through the connection. */
+  readonly #passed = new YoungSet<ReplySink>();
   #sendingSoon = false;
   #open = true;
   /** True after {@link close}, while calls still get their replies. */
@@ -178,7 +188,7 @@ export class RespLink {
   }
 
   get inFlight(): number {
-    return this.#sinks.length - this.#answered;
+    return this.#sinks.length - this.#answered + this.#passed.size;
   }
 
   /** Bytes of requests that have not left this process. */
@@ -203,6 +213,21 @@ export class RespLink {
     if (this.#sendingSoon) return;
     this.#sendingSoon = true;
     this.#clock.soon(() => this.flush());
+  }
+
+  /** Passes a write to a node in this thread. False if it must be sent, to keep its order or to wait. */
+  maybePass(asked: AnyRequest, requestId: string | undefined, sink: DirectSink): boolean {
+    const connection = this.#connection;
+    if (connection.maybeWrite === undefined || !this.#open || this.out.bytes > 0) return false;
+    const answered: DirectAnswer = (answer) => {
+      if (!this.#passed.delete(sink)) return;
+      if (answer instanceof RespError) this.#reply(sink, answer);
+      else sink.respond(answer);
+    };
+    if (!connection.maybeWrite(asked, requestId, answered)) return false;
+    this.#passed.add(sink);
+    this.askedCount++;
+    return true;
   }
 
   /** Sends a command. Resolves with its reply, or `undefined` if the link is lost first. */
@@ -274,10 +299,8 @@ export class RespLink {
 
   /** Fails the requests whose deadline has passed. */
   refuseOverdue(nowMs: number, error: () => TrubaError): void {
-    for (let i = this.#answered; i < this.#sinks.length; i++) {
-      const sink = this.#sinks[i];
-      if (sink?.endMs !== undefined && sink.endMs <= nowMs) sink.refuse?.(error());
-    }
+    for (const sink of this.#unanswered())
+      if (sink.endMs !== undefined && sink.endMs <= nowMs) sink.refuse?.(error());
   }
 
   /** Flushes and ends the connection. Waits up to a second, in which calls get their replies. */
@@ -384,6 +407,14 @@ export class RespLink {
       return;
     }
     this.#answered++;
+    this.#reply(sink, value);
+  }
+
+  #unanswered(): ReplySink[] {
+    return [...this.#passed, ...this.#sinks.slice(this.#answered)];
+  }
+
+  #reply(sink: ReplySink, value: RespReply): void {
     sink.reply(value);
     if (value instanceof RespError && !this.#isDraining) this.owner.refused?.(value.code);
   }
@@ -438,7 +469,8 @@ export class RespLink {
     this.#open = false;
     this.#isDraining = false;
     this.#watch?.cancel();
-    const sinks = this.#sinks.slice(this.#answered);
+    const sinks = this.#unanswered();
+    this.#passed.clear();
     this.#sinks = [];
     this.#answered = 0;
     for (const sink of sinks) {

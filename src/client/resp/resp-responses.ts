@@ -18,17 +18,6 @@ import { withLibraryAdvice } from "../library-advice.ts";
 /** Fields of responses that are bytes, or arrays of them. */
 const bytesFields = responseNames("bytes");
 
-/** Frequent field names, cached because decoding them for every reply is expensive. */
-const frequentNames =
-  "task lease priority deliveries pushedAtMs leaseEndsAtMs leaseMs payload tasks duplicate settled lost session epoch kind repeats createdAtMs records recordsCount bytes dueAtMs status copies version value deleted events last missed number type step attempt first data key name metadata maxDeliveries backoffMs backoffMaxMs alike"
-    .split(" ")
-    .map((text) => ({ text, bytes: Buffer.from(text) }));
-
-/** By length, first and last byte. */
-const namesByShape: ReadonlyMap<number, (typeof frequentNames)[number]> = new Map(
-  frequentNames.map((name) => [shapeOf(name.bytes), name]),
-);
-
 /** Throws TrubaError: the reply's error, or BADANSWER if the reply is not a map. */
 export function responseIn(reply: RespReply): object {
   if (reply instanceof RespError) throw errorIn(reply);
@@ -152,19 +141,7 @@ function valueOf(value: RespReply, keepsBytes: boolean): unknown {
 }
 
 function nameOf(key: RespReply): string {
-  if (!(key instanceof Buffer)) return textIn(key);
-  const known = namesByShape.get(shapeOf(key));
-  return known !== undefined && isEqual(known.bytes, key) ? known.text : key.toString("latin1");
-}
-
-function shapeOf(name: Buffer): number {
-  const { length } = name;
-  return (length << 16) | ((name[0] ?? 0) << 8) | (name[length - 1] ?? 0);
-}
-
-function isEqual(a: Buffer, b: Buffer): boolean {
-  for (let i = 1; i < a.length - 1; i++) if (a[i] !== b[i]) return false;
-  return true;
+  return key instanceof Buffer ? key.toString("latin1") : textIn(key);
 }
 
 export function badAnswer(wanted: string, got: unknown): TrubaError {

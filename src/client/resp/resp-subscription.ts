@@ -3,6 +3,7 @@ import { offAbort, onAbort } from "../../base/abort.ts";
 import { supports } from "../../base/feature-level.ts";
 import type { Clock } from "../../base/time/clock.ts";
 import { TrubaError } from "../../base/errors.ts";
+import { YoungMap, YoungSet } from "../../base/young-map.ts";
 import { RespError, type RespReply } from "../../protocol/resp/resp-reply.ts";
 import type { Subscription, SubscriptionSink } from "../../protocol/channel.ts";
 import { levelAfter } from "../older-server.ts";
@@ -126,7 +127,8 @@ export class RespSubscription implements Subscription, Unsent {
   pushed(kind: string, [content, text]: readonly RespReply[]): void {
     if (kind === "truba.ended") this.refuse(new TrubaError(codeOf(textIn(content)), textIn(text)));
     else if (kind === "truba.document") this.#deliver([documentResponseIn(content ?? null)]);
-    else if (/^truba\.(tasks|sessions|events|result|output|deaths)$/.test(kind))
+    else if (kind === "truba.result") this.#deliverLast(itemsIn(content));
+    else if (/^truba\.(tasks|sessions|events|output|deaths)$/.test(kind))
       this.#deliver(itemsIn(content));
   }
 
@@ -140,6 +142,13 @@ export class RespSubscription implements Subscription, Unsent {
   #deliver(items: readonly object[]): void {
     if (this.#state === "open" || this.#takesLateItems) this.#parts.sink.items(items);
     else if (this.#parts.tooLate !== undefined) this.#returns.push(this.#parts.tooLate(items));
+  }
+
+  /** The node has ended the subscription with this push, so it needs no close. */
+  #deliverLast(items: readonly object[]): void {
+    const isWanted = this.#state === "open" || this.#takesLateItems;
+    this.#end();
+    if (isWanted) this.#parts.sink.items(items);
   }
 
   #opened(link: RespLink, value: RespReply): void {
@@ -186,8 +195,8 @@ export class RespSubscription implements Subscription, Unsent {
 
 /** The subscriptions of a channel. Each connection numbers its own. */
 export class RespSubscriptions {
-  readonly #all = new Set<RespSubscription>();
-  readonly #byId = new WeakMap<RespLink, Map<number, RespSubscription>>();
+  readonly #all = new YoungSet<RespSubscription>();
+  readonly #byId = new WeakMap<RespLink, YoungMap<number, RespSubscription>>();
   readonly #level: () => number;
 
   constructor(level: () => number) {
@@ -195,11 +204,11 @@ export class RespSubscriptions {
   }
 
   add(parts: RespSubscriptionParts): RespSubscription {
-    let ofLink: Map<number, RespSubscription> | undefined;
+    let ofLink: YoungMap<number, RespSubscription> | undefined;
     const subscription = new RespSubscription(parts, {
       level: this.#level,
       opened: (link, id) => {
-        ofLink = this.#byId.get(link) ?? new Map();
+        ofLink = this.#byId.get(link) ?? new YoungMap();
         this.#byId.set(link, ofLink.set(id, subscription));
       },
       over: (id) => {

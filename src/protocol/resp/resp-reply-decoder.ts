@@ -7,6 +7,7 @@
 import { asBuffer } from "../../base/bytes.ts";
 import { limits } from "../../base/limits.ts";
 import { shown } from "../../base/shown-value.ts";
+import { maybeFieldName } from "./field-names.ts";
 import { unknownTypeError } from "./resp-errors.ts";
 import { RespAggregate, RespError, type RespReply } from "./resp-reply.ts";
 
@@ -52,6 +53,12 @@ export class RespReplyDecoder {
   #awaitedBytes = 0;
   #replyBytes = 0;
   #open: RespAggregate[] = [];
+  readonly #namesKeys: boolean;
+
+  /** With `namesKeys`, the short keys of maps become strings, which saves a buffer for each. */
+  constructor({ namesKeys = false } = {}) {
+    this.#namesKeys = namesKeys;
+  }
 
   /** Adds received bytes. The decoder takes ownership of `chunk`. */
   push(chunk: Uint8Array): void {
@@ -155,7 +162,11 @@ export class RespReplyDecoder {
       return this.#fail("a bulk string does not end in CRLF");
     }
     this.#at = end + 2;
-    if (type === "$") return this.#emit(this.#bytesOf(bodyStart, end));
+    if (type === "$") {
+      const isName = this.#namesKeys && this.#open.at(-1)?.awaitsKey === true;
+      const name = isName ? maybeFieldName(this.#buffer, bodyStart, end) : undefined;
+      return this.#emit(name ?? this.#bytesOf(bodyStart, end));
+    }
     const text = this.#buffer.toString("utf8", bodyStart, end);
     if (type === "!") return this.#emit(new RespError(text));
     // A verbatim string starts with its format and a colon, such as `txt:`.
@@ -308,7 +319,7 @@ function plainNumber(bytes: Buffer, start: number, end: number): number {
   return number;
 }
 
-/** Copies a range. A loop is fastest for short bulk strings, such as field names. */
+/** Copies a range. A loop is fastest for short bulk strings. */
 function copyOf(bytes: Buffer, start: number, end: number): Buffer {
   const copy = Buffer.allocUnsafe(end - start);
   if (copy.length > 32) bytes.copy(copy, 0, start, end);

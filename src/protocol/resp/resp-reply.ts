@@ -53,6 +53,10 @@ export class RespAggregate {
     return this.#missing === 0;
   }
 
+  get awaitsKey(): boolean {
+    return this.kind === "map" && this.#missing % 2 === 0;
+  }
+
   add(item: RespReply): void {
     this.#items.push(item);
     this.#missing--;

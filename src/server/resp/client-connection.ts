@@ -132,6 +132,12 @@ export abstract class ClientConnection implements Reader, ListedClient {
     return this.arrivingSinceMs !== undefined;
   }
 
+  /** Whether it has executed all that it has received, and would execute a further request now. */
+  get isCaughtUp(): boolean {
+    const isReading = !this.#paused && !this.#ending && !this.#closed && !this.hasPartialRequest;
+    return isReading && this.queue.length < limits.connectionPendingMaxCount;
+  }
+
   get closed(): boolean {
     return this.#closed;
   }

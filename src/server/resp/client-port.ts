@@ -3,6 +3,9 @@
  * replies at the end of each turn.
  */
 import { type Clock, type Timer, delayInTicks, processStallMs } from "../../base/time/clock.ts";
+import { PairedConnection } from "../../base/network/connection-pair.ts";
+import type { DirectWrites } from "../../protocol/direct-writes.ts";
+import { maybeWriteDirectly } from "./direct-write.ts";
 import { limits } from "../../base/limits.ts";
 import {
   type Address,
@@ -136,8 +139,19 @@ export class ClientPort {
     this.#flush();
   }
 
+  /** Returns the client's end of a connection within this thread. */
+  connect(): Connection & DirectWrites {
+    const [client, server] = PairedConnection.pair(this.#context.clock);
+    const socket = this.accept(server);
+    const maybeWrite: DirectWrites["maybeWrite"] = (asked, requestId, answer) =>
+      client.isReceived &&
+      socket.client instanceof RespConnection &&
+      maybeWriteDirectly(socket.client, asked, requestId, answer);
+    return Object.assign(client, { maybeWrite });
+  }
+
   /** Serves a connection, which need not come from the listener. */
-  accept(connection: Connection): void {
+  accept(connection: Connection): AcceptedSocket {
     const { counters } = this.#context;
     counters.connectionsReceived++;
     const socket: AcceptedSocket = {
@@ -155,12 +169,13 @@ export class ClientPort {
     const { connectionsMaxCount } = this.#context;
     if (this.#sockets.size < connectionsMaxCount) {
       this.#sockets.add(socket);
-      return;
+      return socket;
     }
     // A flood of clients must not lock out peers, so wait for the first bytes to identify it.
     const hasPeers = this.#context.node.identity.membership !== undefined;
     if (hasPeers && this.#surplus.size < limits.membersMaxCount) this.#surplus.add(socket);
     else this.#refuseSurplus(socket);
+    return socket;
   }
 
   #refuseSurplus(socket: AcceptedSocket): void {

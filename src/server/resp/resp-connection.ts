@@ -107,10 +107,9 @@ export class RespConnection extends ClientConnection implements RespClient {
     this.subscriptions.resume();
   }
 
-  writeError({ code, text, retryAfterMs }: ErrorOutcome): void {
-    const hint = code === "NOQUEUE" ? creationAdvice("QUEUE.CREATE") : "";
+  writeError(failed: ErrorOutcome): void {
     this.context.counters.errorsAnswered++;
-    this.reply.error(code, withRetryAfter(text + hint, retryAfterMs));
+    this.reply.error(failed.code, errorTextOf(failed));
   }
 
   answer(write: WriteReply): void {
@@ -219,6 +218,11 @@ export class RespConnection extends ClientConnection implements RespClient {
         return unreachable(event);
     }
   }
+}
+
+export function errorTextOf({ code, text, retryAfterMs }: ErrorOutcome): string {
+  const hint = code === "NOQUEUE" ? creationAdvice("QUEUE.CREATE") : "";
+  return withRetryAfter(text + hint, retryAfterMs);
 }
 
 function tooLarge({ tooLargeBytes, tooLargeCount, tooLargeLimitBytes }: RespDecoder): ErrorOutcome {

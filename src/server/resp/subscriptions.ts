@@ -18,6 +18,7 @@
  */
 import { TrubaError, errorText } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
+import { YoungMap } from "../../base/young-map.ts";
 import type { DocumentListener, DocumentWatch } from "../../documents/vocabulary.ts";
 import type { ItemsSink, TakeSubscription } from "../../node/requests/work-dispatcher.ts";
 import type { Notice } from "../../protocol/notice.ts";
@@ -29,7 +30,7 @@ import { writeCompactTasks, writeDocumentAnswer, writeResponse } from "./respons
 export type PushKind = `truba.${"tasks" | "sessions" | "events" | "result" | "output" | "deaths"}`;
 
 export class Subscriptions {
-  readonly #open = new Map<number, TakeSubscription>();
+  readonly #open = new YoungMap<number, TakeSubscription>();
   /** The ids in `#open` that await the result or the events of a run. */
   readonly #results = new Set<number>();
   /** The ids of the subscriptions to events that found the output buffer full. */

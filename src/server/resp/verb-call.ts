@@ -126,7 +126,9 @@ export class VerbParser {
         "ERR",
         `${this.#name} declares ${count} ${field.name} but has ${call.count - first}`,
       );
-    request[field.name] = Array.from({ length: count }, (_, i) => bytesOf(call, first + i));
+    const payloads: Buffer[] = [];
+    for (let i = 0; i < count; i++) payloads.push(bytesOf(call, first + i));
+    request[field.name] = payloads;
     return first + count;
   }
 

@@ -209,3 +209,15 @@ suite("RESP replies", () => {
       }
   });
 });
+
+test("with namesKeys, the short ASCII keys of maps are strings, whatever was decoded before", () => {
+  const keys = [...Array.from({ length: 3_000 }, (_, at) => `key${at}`), "", "é", "x".repeat(33)];
+  const bulk = (text: string) => `$${Buffer.byteLength(text)}\r\n${text}\r\n`;
+  const wire = bytes(`%${keys.length}\r\n${keys.map((key) => bulk(key).repeat(2)).join("")}`);
+  const named = keys.map((key, at) => [at < keys.length - 2 ? key : bytes(key), bytes(key)]);
+  const decoded = decodeAll([wire, wire], new RespReplyDecoder({ namesKeys: true })).replies;
+  assert.deepEqual(
+    decoded.map((map) => [...(map as Map<unknown, unknown>)]),
+    [named, named],
+  );
+});
