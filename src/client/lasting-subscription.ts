@@ -35,6 +35,7 @@ export class LastingSubscription<Item> {
   /** The number of delivered items that are not finished. */
   #heldCount = 0;
   #sentAhead: number | undefined;
+  #withholdsCredit = false;
   #flushScheduled = false;
   #failures = 0;
   #retry: Timer | undefined;
@@ -99,9 +100,13 @@ export class LastingSubscription<Item> {
     this.#flushScheduled = false;
     if (!this.#open || this.#retry !== undefined) return;
     const count = Math.max(0, this.#options.wanted() - this.#credit);
-    this.#credit += count;
-    const ahead = this.#options.ahead?.(this.#credit);
+    const ahead = this.#options.ahead?.(this.#credit + count);
     const newAhead = ahead === this.#sentAhead ? undefined : ahead;
+    // While the node knows of more free handlers than this would add, a request can be saved.
+    const knownCount = this.#credit - (this.#sentAhead ?? 0);
+    this.#withholdsCredit = count > 0 && newAhead === undefined && knownCount > count;
+    if (this.#withholdsCredit) return;
+    this.#credit += count;
     this.#sentAhead = ahead;
     if (this.#current === undefined) {
       if (count > 0) this.#subscribeWith(count, ahead);
@@ -150,6 +155,7 @@ export class LastingSubscription<Item> {
     this.#credit -= items.length;
     assert(this.#credit >= 0, "deliveries exceed the credit");
     this.#options.items(items);
+    if (this.#withholdsCredit) this.scheduleFlush();
   }
 
   #lose(error: Error): void {

@@ -236,7 +236,7 @@ export class Worker<Out> extends HandlerPool<Task<unknown>> {
   #continueOrYield(nowMs: number): void {
     if (this.#feed.bufferedCount === 0 || this.#isYielding) return;
     const hasTime = nowMs - this.#sliceBeganMs < limits.handlerSliceMs;
-    if (hasTime && this.#sliceCount < limits.handlerSliceMaxCount) return this.#startHandlers();
+    if (hasTime && this.#sliceCount < this.#sliceMaxCount) return this.#startHandlers();
     this.#isYielding = true;
     const { clock } = this.#parts.caller;
     const resume = (): void => {
@@ -246,6 +246,12 @@ export class Worker<Out> extends HandlerPool<Task<unknown>> {
     // Acknowledgements and credit become requests in the next turn, and leave in the one after it.
     // The node then works on them during the next slice, instead of waiting for its end.
     clock.soon(() => clock.soon(resume));
+  }
+
+  /** A slice as long as the default window would make the worker and its node take turns. */
+  get #sliceMaxCount(): number {
+    const isShort = this.#prefetch === undefined && this.#parts.caller.channel.isPipelined === true;
+    return isShort ? limits.pipelinedSliceMaxCount : limits.handlerSliceMaxCount;
   }
 
   #startHandlers(): void {

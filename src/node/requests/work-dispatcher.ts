@@ -233,10 +233,11 @@ export class WorkDispatcher {
     const route = this.#routeOf(asked.slot);
     const name = demand.name ? Buffer.from(demand.name) : undefined;
     const outlastsOwner = demand.detached === true;
+    const { queue, leaseMs = 0 } = request;
     const operation: WaitingParts["operation"] = (count, startable, cautiousBytes) => {
       const worker = supports(route.level, "leaseOrigins") ? name : undefined;
       const isolates = demand.isolates === true && supports(route.level, "isolation");
-      const pop = { ...request, count, worker, isolates, outlastsOwner };
+      const pop = { queue, leaseMs, count, worker, isolates, outlastsOwner };
       return popOperation(pop, owner, startable, cautiousBytes);
     };
     return { route, operation, asked };

@@ -4,6 +4,10 @@ import { suite, test } from "node:test";
 import { limits } from "../../../src/base/limits.ts";
 import { SystemClock } from "../../../src/base/time/system-clock.ts";
 import { RequestBuffer } from "../../../src/client/resp/request-buffer.ts";
+import { RespChannel } from "../../../src/client/resp/resp-channel.ts";
+import { RespLink } from "../../../src/client/resp/resp-link.ts";
+import { RespSubscription } from "../../../src/client/resp/resp-subscription.ts";
+import { Gate } from "../../support/checks.ts";
 import { upTo } from "../../support/numbered.ts";
 import { notThroughGateway } from "../../support/tested-node.ts";
 import { valueOf } from "../../values/value-world.ts";
@@ -83,4 +87,55 @@ test("the start of a large burst leaves before the turn ends", async (t) => {
   const pushes = upTo(5).map(() => jobs.push(Buffer.alloc(limits.clientFlushBytes / 2)));
   assert.equal(writes.mock.callCount(), 2);
   await pair.clock.drive(Promise.all(pushes));
+});
+
+test("single tasks share a request for credit, and a burst still reaches all handlers", async (t) => {
+  await using pair = await simulatedPair(1);
+  const jobs = await pair.jobs();
+  const credits = t.mock.method(RespSubscription.prototype, "credit");
+  const gate = new Gate();
+  let running = 0;
+  jobs.work({ concurrency: 32, prefetch: 32 }, async (task) => {
+    running++;
+    if (task.text() === "slow") await gate.opened;
+    running--;
+  });
+  for (const _ of upTo(40)) {
+    await pair.clock.drive(jobs.push("quick"));
+    await pair.clock.advanceSettled(50);
+  }
+  assert.ok(credits.mock.callCount() <= 3, `${credits.mock.callCount()} requests`);
+  await pair.clock.drive(jobs.pushMany(upTo(40).map(() => "slow")));
+  await pair.clock.advanceSettled(500);
+  assert.equal(running, 32);
+  gate.open();
+});
+
+test("a default worker acknowledges a part of its window while it works on the rest", async (t) => {
+  await using pair = await simulatedPair(1);
+  const jobs = await pair.jobs();
+  await pair.clock.drive(jobs.pushMany(upTo(1_000).map(String)));
+  const calls = t.mock.method(RespChannel.prototype, "call");
+  jobs.work(() => {});
+  await pair.clock.advanceSettled(5_000);
+  const counts = calls.mock.calls.flatMap(({ arguments: [verb, request] }) =>
+    verb === "queue.ack" && request !== undefined && "leases" in request
+      ? request.leases.length
+      : [],
+  );
+  assert.equal(
+    counts.reduce((sum, count) => sum + count),
+    1_000,
+  );
+  assert.ok(Math.max(...counts) <= limits.prefetchMaxCount / 2, counts.join());
+});
+
+test("awaiting a run's result needs no request after the result has arrived", async (t) => {
+  await using here = await world("over RESP");
+  const runs = here.db.workflows("w");
+  await using _worker = runs.work((ctx) => ctx.step("s", () => 7));
+  const writes = t.mock.method(RespLink.prototype, "write");
+  for (const _ of upTo(3)) assert.equal(await runs.result((await runs.start()).id), 7);
+  const names = writes.mock.calls.map(({ arguments: [words] }) => words[0]);
+  assert.ok(names.includes("WORKFLOW.WATCH") && !names.includes("SUBSCRIPTION.CLOSE"));
 });
