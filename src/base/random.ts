@@ -19,10 +19,12 @@ export function chance(random: Random, probability: number): boolean {
   return random.u32() < probability * 0x1_0000_0000;
 }
 
+const hexOfByte = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(2, "0"));
+
 /** `bytes` random bytes as lowercase hexadecimal. */
 export function randomHex(random: Random, bytes: number): string {
   let text = "";
-  for (let i = 0; i < bytes; i++) text += (random.u32() & 0xff).toString(16).padStart(2, "0");
+  for (let i = 0; i < bytes; i++) text += hexOfByte[random.u32() & 0xff];
   return text;
 }
 

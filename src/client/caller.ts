@@ -21,6 +21,7 @@ import type { AnyRequest, RequestOf, ResponseOf, Verb } from "../protocol/verbs/
 import { stackOf } from "../protocol/stack.ts";
 import { verbs } from "../protocol/verbs/verbs.ts";
 import { pause } from "../base/time/pause.ts";
+import { YoungSet } from "../base/young-map.ts";
 import { Backoff } from "./backoff.ts";
 import {
   type CallOptions,
@@ -185,7 +186,7 @@ export class Caller {
   /** Keeps the process alive between attempts, when no connection does. */
   readonly #hold: ProcessHold | undefined;
   /** The writes of {@link trackResult} that are in flight. */
-  readonly #resultWrites = new Set<Promise<unknown>>();
+  readonly #resultWrites = new YoungSet<Promise<unknown>>();
   /** Each ends the pause of one call between two attempts. */
   readonly #wakers = new Set<() => void>();
   readonly #warnings = new Set<string>();

@@ -12,6 +12,7 @@
 import { offAbort, onAbort } from "../base/abort.ts";
 import { assert } from "../base/assert.ts";
 import type { TrubaError } from "../base/errors.ts";
+import { YoungMap } from "../base/young-map.ts";
 import type { Target } from "./write-targets.ts";
 
 /** Why a line is being retried. */
@@ -41,7 +42,7 @@ interface Place {
 
 export class WriteLines {
   /** Only lines that have a write. */
-  readonly #lines = new Map<Target, Line>();
+  readonly #lines = new YoungMap<Target, Line>();
   #joinedCount = 0;
 
   get isEmpty(): boolean {
@@ -80,12 +81,12 @@ export class LinedWrite {
   readonly #followsMaxCount: number;
   /** The number by which later writes name it in their request ids, or 0. */
   #number = 0;
-  readonly #lines: Map<Target, Line>;
+  readonly #lines: YoungMap<Target, Line>;
   readonly #places: readonly Place[];
   #wake: (() => void) | undefined;
 
   constructor(
-    lines: Map<Target, Line>,
+    lines: YoungMap<Target, Line>,
     targets: readonly Target[],
     position: number,
     followsMaxCount: number,

@@ -3,6 +3,7 @@
  * run. A watcher is only woken, and reads again after the turn's entries are applied. So a
  * wake-up caused by a group that is later rolled back is harmless.
  */
+import { YoungMap } from "../base/young-map.ts";
 import type { ErrorOutcome } from "../machines/outcome.ts";
 import type { MachineStack } from "../machines/stack.ts";
 import type { RunName } from "../machines/workflows/run-errors.ts";
@@ -18,7 +19,7 @@ export interface Watcher {
 
 export class Watchers {
   /** The watchers, indexed by subject and then by item. */
-  readonly #watchers = new Map<string, Map<number, Set<Watcher>>>();
+  readonly #watchers = new YoungMap<string, Map<number, Set<Watcher>>>();
   /** Whether the state was replaced while watchers were waiting. */
   isStale = false;
 

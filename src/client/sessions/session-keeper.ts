@@ -2,6 +2,7 @@
 import type { Timer } from "../../base/time/clock.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { present } from "../../base/present.ts";
+import { YoungSet } from "../../base/young-map.ts";
 import type { Notice } from "../../protocol/notice.ts";
 import { reasonOf } from "../../protocol/reason.ts";
 import type { StoredResponse } from "../../protocol/results/session-results.ts";
@@ -41,10 +42,10 @@ type Turn = Omit<RequestOf<"session.turn">, keyof SessionHandle>;
 export class SessionKeeper {
   readonly caller: Caller;
   #lastLoss: Loss | undefined;
-  readonly #held = new Set<HeldSession>();
+  readonly #held = new YoungSet<HeldSession>();
   readonly #reclaims: Reclaims<HeldSession>;
   /** The held sessions that get automatic heartbeats. */
-  readonly #touched = new Set<HeldSession>();
+  readonly #touched = new YoungSet<HeldSession>();
   #watch: Timer | undefined;
   /** When {@link #watch} is due, by the monotonic clock. */
   #checkDueMs = Infinity;

@@ -2,6 +2,7 @@
  * Takes due sessions of one kind and keeps them alive, for session handlers and workflow workers.
  */
 import { limits } from "../../base/limits.ts";
+import { YoungMap } from "../../base/young-map.ts";
 import type { DeliveredSession } from "../../protocol/verbs/requests.ts";
 import type { Running } from "../feed-reader.ts";
 import { HandlerPool, type PoolOptions } from "../handler-pool.ts";
@@ -21,7 +22,7 @@ export abstract class SessionPool<Subject> extends HandlerPool<Subject> {
   readonly #parts: SessionPoolParts;
   #subscription: Subscription | undefined;
   /** Each with the subscription that has delivered it. */
-  readonly #held = new Map<HeldSession, Subscription>();
+  readonly #held = new YoungMap<HeldSession, Subscription>();
   #touchEveryMs: number | undefined;
   #drained = Promise.resolve();
 

@@ -4,6 +4,7 @@ import { errorText, TrubaError } from "../../base/errors.ts";
 import { maxLevel } from "../../base/feature-level.ts";
 import { limits } from "../../base/limits.ts";
 import { type Timer, checkAfter } from "../../base/time/clock.ts";
+import { YoungSet } from "../../base/young-map.ts";
 import type { DeliveredSession } from "../../protocol/verbs/requests.ts";
 import { labelOfCall } from "../../protocol/workflow-history.ts";
 import { kindOfWorkflow, takenKind, takenKindWithTails } from "../../protocol/workflow-names.ts";
@@ -83,7 +84,7 @@ type WorkerParts = CodeParts & { readonly running: Set<Running> };
 /** A running worker. It stops on request, when its signal aborts, or when the database closes. */
 export class WorkflowWorker extends SessionPool<FailingRun> {
   readonly #host: DeliveryHost;
-  readonly #deliveries = new Set<RunDelivery>();
+  readonly #deliveries = new YoungSet<RunDelivery>();
   #sharedBudget: CacheBudget | undefined;
   #defineTimer: Timer | undefined;
   #levelTimer: Timer | undefined;

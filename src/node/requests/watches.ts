@@ -23,10 +23,13 @@ type Page = ResponseOf<"queue.events">;
 
 /** A run's reader passes a read barrier at least this often. It fails on a cut-off replica. */
 const barrierEveryMs = 10_000;
+const sparesMaxCount = 256;
 
 /** These reads wait for the read barrier. They reject with TrubaError or the signal's reason. */
 export class Watches {
   readonly #clock: Clock;
+  /** Those of the waits that have ended without an abort. A signal is slow to create and to collect. */
+  readonly #spareControllers: AbortController[] = [];
   readonly #routeOf: (name: string) => PartitionRoute;
 
   constructor(clock: Clock, routeOf: (slot: number) => PartitionRoute) {
@@ -48,7 +51,7 @@ export class Watches {
   /** Delivers one `workflow.result` response, once the run has ended and there is credit. */
   subscribeToResult(run: RunName, credit: number, sink: ItemsSink<RunResult>): TakeSubscription {
     checkedRequest("workflow.result", run);
-    return subscribeOnce(credit, sink, async (signal) => {
+    return this.#subscribeOnce(credit, sink, async (signal) => {
       let result: RunResult;
       do result = await this.result({ ...run, waitMs: limits.waitMaxMs }, signal);
       while (isOpenRun(result.state));
@@ -69,7 +72,7 @@ export class Watches {
     sink: ItemsSink<Answer>,
   ): TakeSubscription {
     checkedRequest("workflow.answer", request);
-    return subscribeOnce(credit, sink, async (signal) => {
+    return this.#subscribeOnce(credit, sink, async (signal) => {
       let answer: Answer;
       do answer = await this.answer({ ...request, waitMs: limits.waitMaxMs }, signal);
       while (isAwaited(answer));
@@ -90,7 +93,7 @@ export class Watches {
 
   /** Delivers the queue's name once, when a wait of `queue.deaths` would end. */
   subscribeToDeaths(queue: string, credit: number, sink: ItemsSink<object>): TakeSubscription {
-    return subscribeOnce(credit, sink, async (signal) => {
+    return this.#subscribeOnce(credit, sink, async (signal) => {
       for (;;)
         if (needsWorker(await this.deaths({ queue, waitMs: limits.waitMaxMs }, signal)))
           return { queue };
@@ -185,24 +188,37 @@ export class Watches {
     const request = after === undefined ? asked : { ...asked, after };
     return route.query("events", { request, number }, { ...options, isLocal: !route.mayForward });
   }
-}
 
-/** A subscription to one item, whose wait begins with the first credit. */
-function subscribeOnce<Item>(
-  credit: number,
-  sink: ItemsSink<Item>,
-  wait: (signal: AbortSignal) => Promise<Item>,
-): TakeSubscription {
-  const closed = new AbortController();
-  const { signal } = closed;
-  let hasBegun = false;
-  const give = (count: number): void => {
-    if (checkedCount("credit", count, 0, limits.creditMaxCount) === 0 || hasBegun) return;
-    hasBegun = true;
-    wait(signal)
-      .then((item) => signal.aborted || sink.items([item]))
-      .catch((error: unknown) => signal.aborted || sink.ended(errorOf(outcomeOf(error))));
-  };
-  give(credit);
-  return { credit: give, close: () => closed.abort() };
+  /** A subscription to one item, whose wait begins with the first credit. */
+  #subscribeOnce<Item>(
+    credit: number,
+    sink: ItemsSink<Item>,
+    wait: (signal: AbortSignal) => Promise<Item>,
+  ): TakeSubscription {
+    let closed: AbortController | undefined;
+    let hasBegun = false;
+    const give = (count: number): void => {
+      if (checkedCount("credit", count, 0, limits.creditMaxCount) === 0 || hasBegun) return;
+      hasBegun = true;
+      const controller = (closed = this.#spareControllers.pop() ?? new AbortController());
+      const { signal } = controller;
+      wait(signal)
+        .then((item) => {
+          if (signal.aborted) return;
+          closed = undefined;
+          if (this.#spareControllers.length < sparesMaxCount)
+            this.#spareControllers.push(controller);
+          sink.items([item]);
+        })
+        .catch((error: unknown) => closed?.signal.aborted || sink.ended(errorOf(outcomeOf(error))));
+    };
+    give(credit);
+    return {
+      credit: give,
+      close() {
+        hasBegun = true;
+        closed?.abort();
+      },
+    };
+  }
 }
