@@ -2,9 +2,11 @@
  * Prometheus' text format. Only this file uses prom-client. It counts nothing itself and reads the
  * values at each scrape.
  */
+import type { Histogram as Delays } from "node:perf_hooks";
 import { Registry, collectDefaultMetrics } from "prom-client";
 import { must } from "../../base/assert.ts";
 import type { Histogram } from "../../base/histogram.ts";
+import { EventLoopDelay } from "../status/event-loop-delay.ts";
 
 type Labels = Readonly<Record<string, string | number>>;
 
@@ -67,16 +69,42 @@ const unconventional = [
 export function registryOf(metrics: readonly Metric[], ofProcess: boolean): MetricsRegistry {
   const registry = new Registry();
   if (ofProcess) {
-    collectDefaultMetrics({ register: registry });
+    // Its own monitor would wake an idle server a hundred times a second.
+    collectDefaultMetrics({ register: registry, eventLoopMonitoringPrecision: 2 ** 30 });
     for (const name of unconventional) registry.removeSingleMetric(name);
+    metrics = [...lagMetrics(), ...metrics];
   }
   // prom-client's classes keep their own counts, and its histogram cannot be set from outside.
-  for (const { name, help, read } of metrics)
+  for (const { name, help, read } of metrics) {
+    registry.removeSingleMetric(name);
     registry.registerMetric({
       name,
       get: () => ({ name, help, ...scraped(name, read()) }),
     } as never);
+  }
   return registry;
+}
+
+/** Replaces prom-client's figures of the event loop. Each covers the time since its last scrape. */
+function lagMetrics(): Metric[] {
+  const figures: Record<string, [string, (delays: Delays) => number]> = {
+    min: ["minimum", ({ min }) => min],
+    max: ["maximum", ({ max }) => max],
+    mean: ["mean", ({ mean }) => mean],
+    stddev: ["standard deviation", ({ stddev }) => stddev],
+    p50: ["median", (delays) => delays.percentile(50)],
+    p90: ["90th percentile", (delays) => delays.percentile(90)],
+    p99: ["99th percentile", (delays) => delays.percentile(99)],
+  };
+  return Object.entries(figures).map(([name, [text, figure]]) => {
+    const delay = new EventLoopDelay();
+    delay.start();
+    return metric(
+      `nodejs_eventloop_lag_${name}_seconds`,
+      `The ${text} of the event loop's delays.`,
+      () => delay.read((delays) => (delays.count === 0 ? 0 : figure(delays) / 1e9)),
+    );
+  });
 }
 
 export type MetricsRegistry = Pick<Registry, "contentType" | "metrics">;

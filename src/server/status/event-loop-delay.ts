@@ -1,7 +1,17 @@
-/** Event loop delay, measured by a libuv timer. In INFO it shows whether checkpoints block. */
-import { monitorEventLoopDelay } from "node:perf_hooks";
+/** Event loop delay, measured by one timer for all readers. In INFO it shows whether checkpoints block. */
+import {
+  createHistogram,
+  type Histogram,
+  performance,
+  type RecordableHistogram,
+} from "node:perf_hooks";
 
+/** The timer's interval. It is longer in an idle process, where it causes nearly all wake-ups. */
 const resolutionMs = 10;
+const idleResolutionMs = 100;
+/** The process is idle if its event loop has worked for less than `idleMaxMs` of `periodMs`. */
+const periodMs = 1_000;
+const idleMaxMs = 20;
 
 /** Delays in ms, excluding the timer's own interval. */
 export interface EventLoopDelays {
@@ -9,26 +19,65 @@ export interface EventLoopDelays {
   readonly maxMs: number;
 }
 
+class Sampler {
+  readonly #histograms = new Set<RecordableHistogram>();
+  #timer: NodeJS.Timeout | undefined;
+
+  add(histogram: RecordableHistogram): void {
+    if (this.#histograms.size === 0) this.#start(resolutionMs);
+    this.#histograms.add(histogram);
+  }
+
+  delete(histogram: RecordableHistogram): void {
+    this.#histograms.delete(histogram);
+    if (this.#histograms.size === 0) clearInterval(this.#timer);
+  }
+
+  #start(intervalMs: number): void {
+    let lastMs = performance.now();
+    let since = performance.eventLoopUtilization();
+    clearInterval(this.#timer);
+    this.#timer = setInterval(() => {
+      const nowMs = performance.now();
+      const delayMs = Math.max(0, nowMs - lastMs - intervalMs);
+      lastMs = nowMs;
+      for (const each of this.#histograms) each.record(Math.round((resolutionMs + delayMs) * 1e6));
+      const { active, idle } = performance.eventLoopUtilization(since);
+      if (active < idleMaxMs && active + idle < periodMs) return;
+      since = performance.eventLoopUtilization();
+      const nextMs = active < idleMaxMs ? idleResolutionMs : resolutionMs;
+      if (nextMs !== intervalMs) this.#start(nextMs);
+    }, intervalMs).unref();
+  }
+}
+
+const sampler = new Sampler();
+
 export class EventLoopDelay {
-  readonly #histogram = monitorEventLoopDelay({ resolution: resolutionMs });
+  /** In nanoseconds. Like that of Node's monitor, it includes {@link resolutionMs}. */
+  readonly #histogram = createHistogram();
 
   start(): void {
-    this.#histogram.enable();
+    sampler.add(this.#histogram);
   }
 
   stop(): void {
-    this.#histogram.disable();
+    sampler.delete(this.#histogram);
   }
 
   /** Delays since the start or the last call. */
   take(): EventLoopDelays {
-    const histogram = this.#histogram;
-    const delays = {
+    return this.read((histogram) => ({
       p99Ms: beyondInterval(histogram.count === 0 ? 0 : histogram.percentile(99)),
       maxMs: beyondInterval(histogram.count === 0 ? 0 : histogram.max),
-    };
-    histogram.reset();
-    return delays;
+    }));
+  }
+
+  /** Like {@link take}, for other figures. */
+  read<T>(summarize: (histogram: Histogram) => T): T {
+    const summary = summarize(this.#histogram);
+    this.#histogram.reset();
+    return summary;
   }
 }
 
