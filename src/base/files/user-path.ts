@@ -27,7 +27,9 @@ export interface PathSurroundings {
 
 const machine: PathSurroundings = { platform: process.platform, home: homedir, exists: existsSync };
 
-const range = `must be a path of 1 to ${limits.pathMaxBytes.toLocaleString("en-US")} bytes`;
+/** A function, because the first use of a locale takes about 15 ms. */
+const range = (): string =>
+  `must be a path of 1 to ${limits.pathMaxBytes.toLocaleString("en-US")} bytes`;
 
 /** Invisible characters that would change a path. Joiners are allowed: some scripts need them. */
 const invisible =
@@ -36,7 +38,7 @@ const invisible =
 /** Reads a path from text, or from a `file:` URL as text or object. Never throws. */
 export function readPath(given: unknown, surroundings = machine): PathReading {
   const text = isUrl(given) ? given.href : given;
-  if (typeof text !== "string") return { problem: `${range}, or a file: URL` };
+  if (typeof text !== "string") return { problem: `${range()}, or a file: URL` };
   if (text !== "" && surroundings.exists(text)) return { path: text };
   return intendedPath(text, surroundings);
 }
@@ -101,7 +103,7 @@ function fromHome(text: string, { home, platform }: PathSurroundings): PathReadi
 
 /** Explains why the text is unlikely to be an intended path, completing the sentence "it …". */
 function problemOf(text: string, platform: NodeJS.Platform): string | undefined {
-  if (text === "" || Buffer.byteLength(text) > limits.pathMaxBytes) return range;
+  if (text === "" || Buffer.byteLength(text) > limits.pathMaxBytes) return range();
   if (invisible.test(text))
     return 'contains an invisible character; if "\\t" was read as a tab, use "/" instead of "\\"';
   if (text.includes("\ufffd")) return "contains a character that is not valid UTF-8";
