@@ -2,16 +2,17 @@
  * What Truba costs the application that embeds it. README.md has the method.
  *
  *     node --import tsx bench/host.ts [--against CHECKOUT] [--rounds 5] [--quick]
- *         [--only bare,steady,slow,lone,stall,open,takeover,idle,cold]
+ *         [--only bare,steady,slow,lone,stall,open,takeover,idle,cold,load,server-idle,server-stall]
  */
 import { cpSync, mkdtempSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
-import { builtLibrary, libraryBeside } from "../test/support/build.ts";
+import { builtLibrary, libraryBeside, main } from "../test/support/build.ts";
 import { PostgresServer } from "../test/support/postgres/postgres-server.ts";
 import { chosen, positive } from "./harness/flags.ts";
 import type { HostCalls, HostSetup } from "./harness/host/host-process.ts";
+import { loadingCosts, StandaloneServer } from "./harness/host/process-costs.ts";
 import { treeSeconds } from "./harness/measure.ts";
 import { MeasuredProcess } from "./harness/measured-process.ts";
 import { progress, report } from "./harness/report.ts";
@@ -41,15 +42,15 @@ const { warmSeconds, turnSeconds, stallSeconds, idleSeconds, tasksCount, scale }
       scale: 0.1,
     }
   : {
-      warmSeconds: 12,
+      warmSeconds: 20,
       turnSeconds: 3,
       stallSeconds: 4,
       idleSeconds: 10,
       tasksCount: 400_000,
       scale: 1,
     };
-const libraries = [builtLibrary];
-if (flags.against !== undefined) libraries.push(libraryBeside(otherBuild(flags.against)));
+const programs = flags.against === undefined ? [main] : [main, otherBuild(flags.against)];
+const libraries = programs.map(libraryBeside);
 
 const steady = (host: Host) => host.call("steady", turnSeconds);
 const lone = (host: Host) => host.call("lone", 20);
@@ -64,6 +65,9 @@ const parts = {
   takeover: bySize("a takeover", [10, 200], takeovers),
   idle: { "idle on PostgreSQL": idleInstances },
   cold: bySize("a cold start on PostgreSQL", [10, 100], coldStarts),
+  load: { "loading the library": loadings },
+  "server-idle": { "an idle server": idleServers },
+  "server-stall": { [`a standalone server, syncs of ${stallSeconds} s`]: serverStalls },
 };
 const names = chosen("only", flags.only, parts);
 const arena = new Arena();
@@ -200,6 +204,29 @@ async function coldStarts(megabytes: number): Promise<Figures[][]> {
   return await inWarmTurns(builds, rounds, ({ library, schema }) =>
     onNewHost(freshSetup(library), (host) => host.call("coldStart", database.url, schema)),
   );
+}
+
+function loadings(): Promise<Figures[][]> {
+  return inWarmTurns(libraries, 3 * rounds, async (library) =>
+    loadingCosts(library, freshSetup(library).data),
+  );
+}
+
+/** The servers of both builds are measured at once, since a count does not depend on the load. */
+function idleServers(): Promise<Figures[][]> {
+  return Promise.all(
+    programs.map(async (program) => {
+      using server = await StandaloneServer.start(arena, program);
+      return (await inWarmTurns([server], rounds, () => server.idle(idleSeconds / 2))).flat();
+    }),
+  );
+}
+
+function serverStalls(): Promise<Figures[][]> {
+  return inTurns(programs, rounds, async (program) => {
+    using server = await StandaloneServer.start(arena, program);
+    return await server.stalls(1_000 * stallSeconds, 2_000 * scale);
+  });
 }
 
 try {

@@ -36,7 +36,7 @@ export const cells = {
   },
   large: {
     columns: ["4 KB"],
-    warmTurns: 1,
+    warmTurns: 2,
     turn: async (application, { seconds }) => [
       await application.call("flow", { bytes: 4_096, seconds }),
     ],
@@ -88,6 +88,8 @@ export const cells = {
   "plain-task": itemsCell("A task without a map", "plain task"),
   "map-steps": itemsCell("`ctx.step`", "step"),
   "map-tasks": itemsCell("`ctx.task`", "task"),
+  "wide-tasks": itemsCell("`ctx.task`, 100 at a time", "task", 100),
+  "wide-atomics": itemsCell("`ctx.atomic`, 100 at a time", "atomic", 100),
   records: writesCell("10,000 records", "many records"),
   "one-record": writesCell("One record", "one record"),
   "own-ids": writesCell("Pushes with `requestId`", "push with an id"),
@@ -114,12 +116,12 @@ function writesCell(title: string, kind: WriteKind): Cell {
   };
 }
 
-function itemsCell(title: string, kind: ItemKind): Cell {
+function itemsCell(title: string, kind: ItemKind, width = 20): Cell {
   return {
     columns: [title],
-    warmTurns: 1,
+    warmTurns: 2,
     turn: async (application, { scale }) => [
-      await application.call("items", kind, Math.ceil(5_000 * scale)),
+      await application.call("items", kind, Math.ceil(5_000 * scale), width),
     ],
   };
 }

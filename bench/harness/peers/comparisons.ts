@@ -46,7 +46,7 @@ export const comparisons = {
     title: "Items of a map",
     subject: "maps",
     sides: ["shared", "server"],
-    cells: ["plain-task", "map-steps", "map-tasks"],
+    cells: ["plain-task", "map-steps", "map-tasks", "wide-tasks", "wide-atomics"],
   },
   writes: {
     title: "Writes, 64 in flight",

@@ -45,9 +45,9 @@ export type RunWorkflow = (input: number) => Promise<unknown>;
 export type BullMqClasses = Pick<typeof bullmq, "Queue" | "Worker"> &
   Pick<bullmq.QueueOptions, "connection">;
 
-export type ItemKind = "plain task" | "step" | "task";
-/** Resolves with the double of each number. Steps and tasks are the items of one map. */
-export type DoubleAll = (kind: ItemKind, numbers: number[]) => Promise<unknown>;
+export type ItemKind = "plain task" | "step" | "task" | "atomic";
+/** Resolves with the double of each number. All but plain tasks are the items of one map. */
+export type DoubleAll = (kind: ItemKind, numbers: number[], width: number) => Promise<unknown>;
 
 export type WriteKind = "many records" | "one record" | "push with an id";
 /** Makes one write of 200 bytes. No two calls have the same `number`. */

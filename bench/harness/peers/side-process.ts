@@ -56,10 +56,10 @@ async function runs(load: { seconds: number; inFlight: number }): Promise<Sample
   return read(count);
 }
 
-async function items(kind: ItemKind, count: number): Promise<Sample> {
+async function items(kind: ItemKind, count: number, width: number): Promise<Sample> {
   const numbers = Array.from({ length: count }, (_, at) => at);
   const read = startMeter(place.server);
-  const results = await must(doubleAll)(kind, numbers);
+  const results = await must(doubleAll)(kind, numbers, width);
   const sample = read(count);
   assert.deepEqual(
     results,

@@ -6,14 +6,18 @@ import type * as built from "../../../../src/index.ts";
 import { inFlight } from "../../callers.ts";
 import type { Job } from "../../job-ledger.ts";
 import { fail } from "../../serve-calls.ts";
-import { type Library, type Place, loopback, prefetchCount } from "../library.ts";
+import { type ItemKind, type Library, type Place, loopback, prefetchCount } from "../library.ts";
 import { databaseUrl } from "./postgres.ts";
 
 export type Mode = "embedded" | "shared" | "server" | "postgres";
 
+interface MapInput {
+  readonly kind: ItemKind;
+  readonly numbers: number[];
+  readonly width: number;
+}
+
 const concurrency = 64;
-/** Items in flight, in a map and without one. */
-const itemsWidth = 20;
 
 export function truba(mode: Mode): Library {
   return {
@@ -64,18 +68,21 @@ export function truba(mode: Mode): Library {
       const definition = queue("doubles", { schema: json<number>(), result: json<number>() });
       const [doubles, maps] = [db.queue(definition), db.workflows("map")];
       await doubles.create();
-      doubles.work({ concurrency: itemsWidth, onError: fail }, ({ value }) => 2 * value);
-      maps.work({ onError: fail }, (run, input: { kind: string; numbers: number[] }) =>
-        run.map("items", input.numbers, { concurrency: itemsWidth }, (ctx, number) =>
-          input.kind === "step"
-            ? ctx.step("double", () => 2 * number)
-            : ctx.task("double", definition, number),
-        ),
+      const worker = doubles.work({ onError: fail }, ({ value }) => 2 * value);
+      maps.work({ onError: fail }, (run, { kind, numbers, width }: MapInput) =>
+        run.map("items", numbers, { concurrency: width }, async (ctx, number) => {
+          if (kind === "step") return ctx.step("double", () => 2 * number);
+          if (kind === "task") return ctx.task("double", definition, number);
+          await ctx.atomic("double", (group) => group.records().set(`${number}`, `${2 * number}`));
+          return 2 * number;
+        }),
       );
-      return async (kind, numbers) => {
-        if (kind !== "plain task") return maps.result((await maps.start({ kind, numbers })).id);
+      return async (kind, numbers, width) => {
+        worker.setConcurrency(width);
+        if (kind !== "plain task")
+          return maps.result((await maps.start({ kind, numbers, width })).id);
         const results: unknown[] = [];
-        await inFlight(numbers.length, itemsWidth, async (at) => {
+        await inFlight(numbers.length, width, async (at) => {
           results[at] = await doubles.result((await doubles.push(must(numbers[at]))).task);
         });
         return results;
