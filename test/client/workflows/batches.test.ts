@@ -136,6 +136,28 @@ for (const name of ["{r}jobs", "{other}jobs"])
       assert.equal((await w.db.queue(jobs).count()).waiting, 0);
     });
 
+    test("a cancel during a takeover stops all tasks of an unrecorded batch", async () => {
+      await using w = await watched(allTasks);
+      await w.db.queue(jobs).create();
+      const first: WorkerProcess = w.deploy(async (requests, send) => {
+        const response = await send();
+        if (pushesOf(requests) > 0) first.kill();
+        return response;
+      });
+      await w.runs.start(undefined, { id: "r" });
+      await w.clock.advance(60_000);
+      // Its reply spares the stop a further delivery, which would look for all receipts.
+      await must(await w.db.queue(jobs).pop()).ack();
+      await w.clock.advance(1_000);
+      let cancelled: Promise<unknown> | undefined;
+      w.deploy((_, send) => (cancelled ??= w.runs.cancel("r")).then(send));
+      await w.clock.advance(60_000);
+      if (cancelled === undefined) await w.runs.cancel("r");
+      await w.clock.advance(60_000);
+      assert.equal((await w.runs.get("r")).state, "cancelled");
+      assert.equal((await w.db.queue(jobs).count()).waiting, 0);
+    });
+
     test("a stalled worker's batch is refused after a cancel", async () => {
       await using w = await watched(allTasks);
       await w.db.queue(jobs).create();
