@@ -109,11 +109,16 @@ function checkLimits({ settings }: TaskPlan, deliveries: readonly Delivery[]): v
   }
 }
 
+/** A revived task counts its deliveries from 1 again. */
+function isFirstOfSingle({ group, deliveries, hasDied }: Delivery): boolean {
+  return group === undefined && deliveries === 1 && !hasDied;
+}
+
 function checkGroups(
   { settings, waits, revives }: TaskPlan,
   deliveries: readonly Delivery[],
 ): void {
-  const singles = deliveries.filter((one) => one.group === undefined && one.deliveries === 1);
+  const singles = deliveries.filter(isFirstOfSingle);
   const last = new Map<string, Delivery>();
   for (const one of deliveries) {
     if (one.group === undefined) continue;
@@ -140,7 +145,7 @@ function checkFairGroups(
   limit: number,
   deliveries: readonly Delivery[],
 ): void {
-  const singles = deliveries.filter((one) => one.group === undefined && one.deliveries === 1);
+  const singles = deliveries.filter(isFirstOfSingle);
   for (const [at, one] of deliveries.entries()) {
     if (one.group === undefined) continue;
     const earlier = deliveries.slice(0, at).filter(({ group }) => group === one.group);
