@@ -104,3 +104,16 @@ test("close lets an unawaited write finish", async () => {
   await using again = await openShared(folder);
   assert.equal((await again.queue("default").count()).waiting, 1);
 });
+
+test("a worker's acknowledgement and its next pop still share a write", async (t) => {
+  using folder = new TemporaryDirectory();
+  await using db = await openShared(folder);
+  const jobs = db.queue("default");
+  await jobs.pushMany(upTo(40).map(String));
+  const writes = t.mock.method(LogThread.prototype, "write");
+  const done = new Gate();
+  await using _worker = jobs.work({ prefetch: 1 }, (task) => task.text() === "39" && done.open());
+  await done.opened;
+  const count = writes.mock.calls.filter(({ arguments: [, write] }) => write?.syncs).length;
+  assert.ok(count < 60, `${count} syncs`);
+});

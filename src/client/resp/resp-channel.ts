@@ -44,6 +44,7 @@ import {
 import { Failover, type FailoverOptions } from "./failover.ts";
 import { giveBack, giveBackSessions, giveBackTasks } from "../give-back.ts";
 import { levelAfter } from "../older-server.ts";
+import { isOrdered } from "../write-targets.ts";
 import { LeaderLinks } from "./leader-links.ts";
 import { anySession, placeOfAtomic, placeOfRequest, type RequestPlace } from "./request-place.ts";
 import { atomicExchange, RespCall, type RespExchange, type Unsent } from "./resp-call.ts";
@@ -171,7 +172,8 @@ export class RespChannel implements Channel {
     const asked = { verb, request } as AnyRequest;
     if (isBlocking(asked)) return this.#wait(asked, options) as Promise<ResponseOf<V>>;
     const exchange: RespExchange = {
-      maybePass: (link, sink) => link.maybePass(asked, options.requestId, sink),
+      // A worker's settlement must stay with its next credit, so that they share a sync.
+      maybePass: (link, sink) => isOrdered(verb) && link.maybePass(asked, options.requestId, sink),
       write: ({ out }) => writeRequest(out, asked, options.requestId),
       read: isDocumentVerb(verb) ? documentResponseIn : responseIn,
       abandoned: (response) => giveBack(this, asked, response),
