@@ -4,6 +4,7 @@ import { type TestContext, test } from "node:test";
 import { LogThread } from "../../src/base/files/log-thread.ts";
 import { silentLogger } from "../../src/base/logger.ts";
 import { RequestBuffer } from "../../src/client/resp/request-buffer.ts";
+import { RespLink } from "../../src/client/resp/resp-link.ts";
 import { open, type OpenOptions, queue, type Truba } from "../../src/index.ts";
 import { Gate, refusal } from "../support/checks.ts";
 import { upTo } from "../support/numbered.ts";
@@ -105,15 +106,17 @@ test("close lets an unawaited write finish", async () => {
   assert.equal((await again.queue("default").count()).waiting, 1);
 });
 
-test("a worker's acknowledgement and its next pop still share a write", async (t) => {
+test("a worker's acknowledgement stays a command, so that it leaves with its credit", async (t) => {
   using folder = new TemporaryDirectory();
   await using db = await openShared(folder);
-  const jobs = db.queue("default");
-  await jobs.pushMany(upTo(40).map(String));
-  const writes = t.mock.method(LogThread.prototype, "write");
+  const passes = t.mock.method(RespLink.prototype, "maybePass");
   const done = new Gate();
-  await using _worker = jobs.work({ prefetch: 1 }, (task) => task.text() === "39" && done.open());
+  const worker = db.queue("default").work(() => done.open());
+  await db.queue("default").push("a");
   await done.opened;
-  const count = writes.mock.calls.filter(({ arguments: [, write] }) => write?.syncs).length;
-  assert.ok(count < 60, `${count} syncs`);
+  await worker.stop();
+  assert.deepEqual(
+    passes.mock.calls.map(({ arguments: [asked] }) => asked?.verb),
+    ["queue.push"],
+  );
 });

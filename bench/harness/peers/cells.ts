@@ -49,7 +49,7 @@ export const cells = {
   },
   default: {
     columns: ["Default worker"],
-    warmTurns: 1,
+    warmTurns: 4,
     // It fetches one job every two seconds.
     without: "pg-boss",
     async turn(application, { backlogCount }) {
