@@ -8,10 +8,10 @@ import {
 
 /** The timer's interval. It is longer in an idle process, where it causes nearly all wake-ups. */
 const resolutionMs = 10;
-const idleResolutionMs = 100;
+const idleResolutionMs = 200;
 /** The process is idle if its event loop has worked for less than `idleMaxMs` of `periodMs`. */
 const periodMs = 1_000;
-const idleMaxMs = 20;
+const idleMaxMs = 50;
 
 /** Delays in ms, excluding the timer's own interval. */
 export interface EventLoopDelays {
@@ -24,7 +24,7 @@ class Sampler {
   #timer: NodeJS.Timeout | undefined;
 
   add(histogram: RecordableHistogram): void {
-    if (this.#histograms.size === 0) this.#start(resolutionMs);
+    this.#start(resolutionMs);
     this.#histograms.add(histogram);
   }
 

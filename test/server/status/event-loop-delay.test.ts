@@ -14,7 +14,7 @@ test("an idle process is sampled less often, and a long block is still seen", as
   };
   let tries = 0;
   while ((await samplesIn(500)) > 6) assert.ok(++tries < 20, "the timer has not slowed down");
-  for (const endMs = performance.now() + 250; performance.now() < endMs;);
+  for (const endMs = performance.now() + 350; performance.now() < endMs;);
   await sleep(1);
   assert.ok(delay.take().maxMs >= 140);
   assert.ok((await samplesIn(500)) > 6, "the timer has not sped up");
