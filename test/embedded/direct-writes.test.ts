@@ -60,6 +60,22 @@ test("a read sees the writes before it and none after it, although no call is aw
   );
 });
 
+async function outcomes(db: Truba) {
+  const calls = [
+    () => db.queue("missing").push("a"),
+    () => db.queue("full").push("b"),
+    () => db.queue("full").push("a", { key: "k" }),
+    () => db.queue("full").push("a", { requestId: "with space" }),
+    () => db.records().set("key", "value", { ifVersion: 999_999 }),
+    () => db.records().set("other", "same", { requestId: "once" }),
+    () => db.records().delete("missing"),
+  ];
+  const seen = [];
+  for (const call of calls)
+    seen.push(await call().catch((error: Error) => `${error.stack?.split("\n")[0]}`));
+  return seen;
+}
+
 test("the owner gets the same responses and errors as another client", async () => {
   using folder = new TemporaryDirectory();
   await using owner = await openShared(folder);
@@ -68,21 +84,6 @@ test("the owner gets the same responses and errors as another client", async () 
   await full.create();
   await full.push("a", { key: "k" });
   await owner.records().set("key", "value");
-  const outcomes = async (db: Truba) => {
-    const calls = [
-      () => db.queue("missing").push("a"),
-      () => db.queue("full").push("b"),
-      () => db.queue("full").push("a", { key: "k" }),
-      () => db.queue("full").push("a", { requestId: "with space" }),
-      () => db.records().set("key", "value", { ifVersion: 999_999 }),
-      () => db.records().set("other", "same", { requestId: "once" }),
-      () => db.records().delete("missing"),
-    ];
-    const seen = [];
-    for (const call of calls)
-      seen.push(await call().catch((error: Error) => `${error.stack?.split("\n")[0]}`));
-    return seen;
-  };
   assert.deepEqual(await outcomes(owner), await outcomes(other));
 });
 

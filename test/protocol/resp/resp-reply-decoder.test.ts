@@ -212,8 +212,8 @@ suite("RESP replies", () => {
 
 test("with namesKeys, the short ASCII keys of maps are strings, whatever was decoded before", () => {
   const keys = [...Array.from({ length: 3_000 }, (_, at) => `key${at}`), "", "é", "x".repeat(33)];
-  const bulk = (text: string) => `$${Buffer.byteLength(text)}\r\n${text}\r\n`;
-  const wire = bytes(`%${keys.length}\r\n${keys.map((key) => bulk(key).repeat(2)).join("")}`);
+  const pairs = keys.map((key) => `$${Buffer.byteLength(key)}\r\n${key}\r\n`.repeat(2));
+  const wire = bytes(`%${keys.length}\r\n${pairs.join("")}`);
   const named = keys.map((key, at) => [at < keys.length - 2 ? key : bytes(key), bytes(key)]);
   const decoded = decodeAll([wire, wire], new RespReplyDecoder({ namesKeys: true })).replies;
   assert.deepEqual(
