@@ -16,6 +16,7 @@ import { limits } from "../../base/limits.ts";
 import { type TlsFiles, tlsOptions } from "../../base/network/node-tls.ts";
 import type { Grant } from "../access.ts";
 import type { ServerContext } from "../server-context.ts";
+import { asksForWebSocket } from "../websocket/upgrades.ts";
 import type { HttpAccessPolicy } from "./admittance.ts";
 import { acceptPatch, checkBodyHeaders, forgetMediaType } from "./bodies.ts";
 import { ResponseEvents, eventHeaders } from "./event-output.ts";
@@ -103,6 +104,7 @@ function nodeServer(handler: RequestListener, { tls, bounds }: FastifyParts) {
     noDelay: true,
     keepAlive: true,
     keepAliveInitialDelay: limits.tcpKeepAliveMs,
+    shouldUpgradeCallback: asksForWebSocket,
   };
   return tls === undefined
     ? createServer(options, handler)

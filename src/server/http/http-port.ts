@@ -176,7 +176,6 @@ export class HttpPort {
 
   #noteWebSockets(server: Server, admittance: HttpAccessPolicy): void {
     server.on("upgrade", ({ headers }, socket) => {
-      if (headers.upgrade?.toLowerCase() !== "websocket") return;
       const grant = admittance.shownGrant(headers);
       if (grant === undefined) return;
       this.#webSockets.set(socket, grant);

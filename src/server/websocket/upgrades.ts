@@ -1,9 +1,6 @@
 /**
  * WebSocket upgrades on the HTTP port, by a table of paths. Host, origin and token are checked as
  * for any request. Errors are sent as HTTP problem details, before the upgrade.
- *
- * An upgrade to another protocol is ignored, and the request is served normally (RFC 9110 §7.8).
- * Java clients ask for HTTP/2 with every request.
  */
 import { type IncomingMessage, STATUS_CODES, type Server } from "node:http";
 import type { Socket } from "node:net";
@@ -66,6 +63,14 @@ export interface UpgradesParts {
 /** How long `close` waits for peers to complete the closing handshake. */
 const lastCloseMs = 1_000;
 
+/**
+ * The server's `shouldUpgradeCallback`. An upgrade to another protocol is ignored, and the request is
+ * served normally (RFC 9110 §7.8). Java clients ask for HTTP/2 with every request.
+ */
+export function asksForWebSocket({ headers }: IncomingMessage): boolean {
+  return headers.upgrade?.toLowerCase() === "websocket";
+}
+
 export class Upgrades {
   readonly #parts: UpgradesParts;
   readonly #routes: UpgradeRoute[];
@@ -86,9 +91,7 @@ export class Upgrades {
   /** Handles the upgrade requests of `server`. */
   attach(server: Server, admittance: HttpAccessPolicy): void {
     server.on("upgrade", (request, socket, head) => {
-      if (request.headers.upgrade?.toLowerCase() === "websocket")
-        void this.#upgrade({ request, socket, head, admittance });
-      else serveWithoutUpgrade(server, { request, socket, head });
+      void this.#upgrade({ request, socket, head, admittance });
     });
   }
 
@@ -231,14 +234,3 @@ function authorize(
 
 /** The subprotocol that a page offers beside its token, since it cannot send `Authorization`. */
 const pageProtocol = "truba";
-
-/** Returns the connection to the HTTP server, replaying the request without its upgrade headers. */
-function serveWithoutUpgrade(server: Server, { request, socket, head }: UpgradeRequest): void {
-  const lines = [`${request.method ?? "GET"} ${request.url ?? "/"} HTTP/${request.httpVersion}`];
-  for (let at = 0; at < request.rawHeaders.length; at += 2) {
-    const [name = "", value = ""] = request.rawHeaders.slice(at, at + 2);
-    if (!/^(upgrade|connection|http2-settings)$/i.test(name)) lines.push(`${name}: ${value}`);
-  }
-  socket.unshift(Buffer.concat([Buffer.from(`${lines.join("\r\n")}\r\n\r\n`, "latin1"), head]));
-  server.emit(socket instanceof TLSSocket ? "secureConnection" : "connection", socket);
-}

@@ -13,7 +13,7 @@ import type { PeerAddress } from "../../../src/documents/links/message-link.ts";
 import { Access, type TokenSettings } from "../../../src/server/access.ts";
 import { HttpAccessPolicy } from "../../../src/server/http/admittance.ts";
 import { documentUpgrades } from "../../../src/server/websocket/document-upgrades.ts";
-import { Upgrades } from "../../../src/server/websocket/upgrades.ts";
+import { Upgrades, asksForWebSocket } from "../../../src/server/websocket/upgrades.ts";
 import { WebSocketDialer } from "../../../src/server/websocket/web-socket-dialer.ts";
 import { MemoryExchange } from "../../documents/links/memory-exchange.ts";
 import { listenLocally } from "../../support/resources.ts";
@@ -68,8 +68,11 @@ export class SocketWorld implements AsyncDisposable {
 
   static async start(options: SocketWorldOptions = {}): Promise<SocketWorld> {
     const { tls } = options;
+    const own = { shouldUpgradeCallback: asksForWebSocket };
     const server =
-      tls === undefined ? createServer(echo) : createSecureServer(tlsOptions(tls) as object, echo);
+      tls === undefined
+        ? createServer(own, echo)
+        : createSecureServer({ ...own, ...tlsOptions(tls) }, echo);
     await listenLocally(server);
     return new SocketWorld(server, options);
   }
