@@ -52,10 +52,7 @@ export class ProcessMemory implements OwnProcess {
   constructor(limitBytes = Infinity) {
     if (!process.execArgv.some((flag) => /^--heap.growing.percent/.test(flag)))
       setFlagsFromString("--heap-growing-percent=100");
-    const setGrowth = (): void => setYoungGrowth(limitBytes >= smallLimitBytes);
-    setGrowth();
-    // V8 resets that flag whenever it creates a heap, as for the log's thread.
-    process.on("worker", (worker) => worker.once("online", setGrowth));
+    setYoungGrowth(limitBytes >= smallLimitBytes);
   }
 
   /**

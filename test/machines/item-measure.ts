@@ -32,8 +32,9 @@ async function heldBytes(): Promise<number> {
   await setImmediate();
   // Only the next collection finishes sweeping.
   for (let round = 0; round < 2; round++) must(globalThis.gc)();
+  // V8 keeps bytecode, and what it needs to deoptimize, in its trusted spaces.
   return getHeapSpaceStatistics()
-    .filter(({ space_name }) => !space_name.startsWith("code"))
+    .filter(({ space_name }) => !/^(code|trusted)/.test(space_name))
     .reduce((sum, space) => sum + space.space_used_size, process.memoryUsage().arrayBuffers);
 }
 

@@ -44,7 +44,8 @@ suite("the memory of a server's process", () => {
       new ProcessMemory(${256 * mib});
       const { Worker } = await import("node:worker_threads");
       await new Promise((done) => new Worker("", { eval: true, execArgv: [] }).once("exit", done));
-      gc({ type: "minor" });
+      // V8 reports only the pages that were used. Garbage uses them all, and causes no growth.
+      for (let at = 0; at < 1_500_000; at++) globalThis.garbage = { at };
       const before = size();
       const kept = Array.from({ length: 1_500_000 }, (_, at) => ({ at }));
       console.log(JSON.stringify({ before, after: size(), kept: kept.length }));`);
