@@ -48,7 +48,7 @@ export const knownDifferences: Readonly<Record<string, Difference>> = {
     bullmq: "bad,last,promoted,bad",
     truba: "promoted,bad,bad,last",
   },
-  "retryJobs respects a job's priority": {
+  "retryJobs respects a job's priority, as it does from BullMQ 6.9 on": {
     async play(s) {
       const queue = s.queue();
       const job = await queue.add("bad", 1, { priority: 1 });
@@ -56,7 +56,8 @@ export const knownDifferences: Readonly<Record<string, Difference>> = {
       await queue.retryJobs();
       return job.getState();
     },
-    bullmq: "waiting",
+    bullmq: "prioritized",
+    bullmq5: "waiting",
     truba: "prioritized",
   },
   "a job's age frees its id even if no other job ends": {
@@ -208,9 +209,10 @@ export const knownDifferences: Readonly<Record<string, Difference>> = {
     bullmq: "[0,0] [50,1] [50,2] [50,3]",
     truba: "[0,0] [50,1] [0,0] [50,3]",
   },
-  "a thrown text is the failedReason": {
+  "a thrown text is the failedReason, as it is from BullMQ 6.9 on": {
     play: async (s) => (await ended(s, () => Promise.reject("text"))).failedReason,
-    bullmq: "null",
+    bullmq: "text",
+    bullmq5: "null",
     truba: "text",
   },
   "an error without a message is stored by its name": {

@@ -63,7 +63,7 @@ const ofConnection = "connection blockingConnection skipVersionCheck skipWaiting
 
 /** Accepted without effect, because they change nothing about the run of a job. */
 export const ignoredOptions: Partial<typeof options> = {
-  Queue: words(`${ofConnection} skipMetasUpdate settings`),
+  Queue: words(`${ofConnection} skipMetasUpdate settings jobsAddedMetricAttributes`),
   Worker: words(`${ofConnection} drainDelay lockRenewTime maximumRateLimitDelay runRetryDelay
     stalledInterval metrics useWorkerThreads workerForkOptions workerThreadsOptions`),
   add: words(`keepLogs failParentOnFailure continueParentOnFailure ignoreDependencyOnFailure

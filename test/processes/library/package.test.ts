@@ -237,7 +237,7 @@ suite("the package", { skip: notBuilt }, () => {
     installed("reports a wrong argument as a type error", () => {
       const wrong = usage.replace("// @ts-expect-error a number is no task", "");
       const { code, output } = typeCheck(folder, wrong, { module: "nodenext" });
-      assert.equal(code, 1);
+      assert.equal(code, 2);
       assert.match(output, /usage\.ts\(\d+,\d+\): error TS2345: .*'number'/);
     });
 
