@@ -115,7 +115,9 @@ async function jobsRound(side: Database & { store: string }, valueOf: (index: nu
   const jobs = { pushed: 0, done: 0 };
   const lags: Promise<number>[] = [];
   const sampler = setInterval(() => lags.push(side.lagSeconds()), 170);
-  const worker = queue.work({ concurrency: 64 }, () => void jobs.done++);
+  const worker = queue.work({ concurrency: 64 }, () => {
+    jobs.done++;
+  });
   const startMs = performance.now();
   await callsPerSecond({ seconds, inFlight: 64 }, () => queue.push(valueOf(jobs.pushed++)));
   while (jobs.done < jobs.pushed) await sleep(1);

@@ -19,7 +19,7 @@ import { type BenchmarkName, benchmarks, pageOf } from "./benchmarks.ts";
 import { chosen } from "./harness/flags.ts";
 import { withHeadlines } from "./harness/headlines.ts";
 import { medianSyncMs, untilQuiet } from "./harness/measure.ts";
-import { nodeOfPeers, nodeVersion, peerPackages } from "./harness/needs.ts";
+import { peerPackages } from "./harness/needs.ts";
 import { type Origin, partText, withPart } from "./harness/pages.ts";
 import type { Report } from "./harness/report.ts";
 import { otherBuild } from "./harness/servers.ts";
@@ -58,7 +58,7 @@ async function main(): Promise<void> {
     const startMs = performance.now();
     try {
       const { report, ...machine } = await run(name, flags);
-      const used = [`Node.js ${nodeVersion(nodeOf(name, flags))}`, ...(programs?.get(name) ?? [])];
+      const used = [`Node.js ${process.versions.node}`, ...(programs?.get(name) ?? [])];
       if (programs) pages.publish(name, report, { version, commit, programs: used, ...machine });
       console.log(`${name} took ${((performance.now() - startMs) / 60_000).toFixed(1)} minutes`);
     } catch (error) {
@@ -113,10 +113,6 @@ function gitOfProduct(...words: string[]): string {
   return execFileSync("git", [...words, "--", "src"], { cwd: repository, encoding: "utf8" });
 }
 
-function nodeOf(name: BenchmarkName, { peers }: Flags): string {
-  return benchmarks[name].needs.includes(peerPackages) ? nodeOfPeers(peers) : process.execPath;
-}
-
 /** Each benchmark has a process of its own, so that it leaves nothing behind for the next. */
 async function run(name: BenchmarkName, flags: Flags) {
   const { quick, against, peers } = flags;
@@ -128,9 +124,7 @@ async function run(name: BenchmarkName, flags: Flags) {
     ...(against === undefined ? [] : ["--against", against]),
     ...(peers !== undefined && needs.includes(peerPackages) ? ["--peers", resolve(peers)] : []),
   ];
-  const child = fork(new URL(`${name}.ts`, import.meta.url), words, {
-    execPath: nodeOf(name, flags),
-  });
+  const child = fork(new URL(`${name}.ts`, import.meta.url), words);
   const reports: Report[] = [];
   child.on("message", (message: Report) => reports.push(message));
   const [code, signal] = await once(child, "close");

@@ -1,5 +1,5 @@
 # From the root of the repository: docker build -f deploy/Dockerfile -t truba .
-FROM node:22-bookworm-slim AS build
+FROM node:26-trixie-slim AS build
 WORKDIR /src
 COPY package.json package-lock.json ./
 RUN npm ci --ignore-scripts --no-audit --no-fund
@@ -9,7 +9,7 @@ RUN npm run build \
     && npm install --global --prefix /opt/truba --ignore-scripts --no-audit ./truba-*.tgz \
         "pg@$(node -p 'require("./package.json").devDependencies.pg')"
 
-FROM node:22-bookworm-slim
+FROM node:26-trixie-slim
 COPY --from=build /opt/truba /usr/local
 # On a local disk, a killed container's successor starts at once, with or without flock. On other
 # volumes it may wait 20 s without flock.

@@ -1,4 +1,4 @@
-/** A saga: `npx tsx examples/order.ts [ID] [APPROVER]`. Kill it and run it again: it resumes. */
+/** A saga: `node examples/order.ts [ID] [APPROVER]`. Kill it and run it again: it resumes. */
 import { json, open, workflow } from "../src/index.ts";
 import { charge, refund, release, reserve, ship } from "./shop.ts";
 

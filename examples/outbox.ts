@@ -4,7 +4,7 @@
  * session that ships it. In Truba they are one entry of the log, so there is no state between them,
  * wherever the process dies.
  *
- *     npx tsx examples/outbox.ts [DIRECTORY] [ORDERS]
+ *     node examples/outbox.ts [DIRECTORY] [ORDERS]
  *
  * Kill it at any moment and start it again: no order is lost, none is written twice, no mail is
  * missing.

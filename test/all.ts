@@ -9,7 +9,7 @@
  */
 import { after } from "node:test";
 import { parseArgs } from "node:util";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { isProcessSuite, testFiles } from "../scripts/checks/test-files.mjs";
 import { runInSequence } from "./support/file-sequence.ts";
 

@@ -44,7 +44,7 @@ export class MeasuredProcess<Served extends Calls> implements AsyncDisposable {
         bundle: true,
         platform: "node",
         format: "esm",
-        target: "node20",
+        target: "node26",
       });
     const env = { PATH: process.env["PATH"], ...start.environment };
     const child = fork(outfile, [JSON.stringify(start.argument)], { env, execArgv: [] });

@@ -1,8 +1,7 @@
 /** What a benchmark needs of the machine. main.ts checks all needs before it measures anything. */
 import { spawnSync } from "node:child_process";
-import { existsSync, statfsSync } from "node:fs";
+import { statfsSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { resolve } from "node:path";
 import { PostgresServer, noPostgres } from "../../test/support/postgres/postgres-server.ts";
 import { missingPackage } from "./peers/packages.ts";
 
@@ -59,21 +58,9 @@ export function disk(gigabytes: number): Need {
   };
 }
 
-/** The Node.js that is installed with the peers, or else this one. */
-export function nodeOfPeers(peers: string | undefined): string {
-  const own = peers && resolve(peers, "bin", "node");
-  return own && existsSync(own) ? own : process.execPath;
-}
-
-export function nodeVersion(node: string): string {
-  return versionIn(outputOf(node, "--version") ?? "");
-}
-
 function faultOfPeers(peers: string): string | undefined {
   const missing = missingPackage(peers);
-  if (missing !== undefined) return `${peers} lacks ${missing}`;
-  const isNew = Number.parseInt(nodeVersion(nodeOfPeers(peers))) >= 24;
-  return isNew ? undefined : `they need Node.js 24 or later, here or as ${peers}/bin/node`;
+  return missing === undefined ? undefined : `${peers} lacks ${missing}`;
 }
 
 function program(name: string, command: string, remedy: string): Need {

@@ -60,7 +60,9 @@ export async function startEtcd(arena: Arena): Promise<Store> {
     async connect(count) {
       const etcd = await EtcdClient.connect(leader.port);
       return Array.from({ length: count }, (): StoreClient => ({
-        set: async (key, value) => void (await etcd.put(key, value)),
+        set: async (key, value) => {
+          await etcd.put(key, value);
+        },
         async get(key, expected) {
           if (!(await etcd.range(key)).includes(expected)) throw new Error(`etcd lacks ${key}`);
         },

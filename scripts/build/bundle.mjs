@@ -13,7 +13,7 @@ import { listBundledPackages } from "./bundled-packages.mjs";
  */
 const node = {
   platform: "node",
-  target: "node20.19",
+  target: "node26",
   // Otherwise esbuild turns a literal with `\p{…}` into `new RegExp`, which runs on each use.
   supported: { "regexp-unicode-property-escapes": true },
 };
@@ -111,8 +111,8 @@ const commonJs = {
 };
 
 /**
- * Fastify is bundled instead of being a dependency: it pulls in a version of `cookie` that requires
- * Node 22, so installing it on Node 20 would warn. package.json maps `#fastify` to the bundle.
+ * Fastify is bundled instead of being a dependency, so that users neither install nor load the
+ * packages of its unused features. package.json maps `#fastify` to the bundle.
  * @param {string[]} installed The packages that users install.
  * @returns {readonly import("esbuild").BuildOptions[]}
  */

@@ -69,7 +69,10 @@ export async function prepare({ build = true } = {}) {
  */
 export async function buildWithin() {
   if (built()) return;
-  if (fs.existsSync(tsc)) await withLock(async () => void (built() || (await compile())));
+  if (fs.existsSync(tsc))
+    await withLock(async () => {
+      if (!built()) await compile();
+    });
   else console.error("Truba is not built: that needs its development dependencies.");
 }
 

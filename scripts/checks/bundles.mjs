@@ -50,7 +50,7 @@ export class Bundles {
       packages: "external",
       format: "esm",
       platform: "node",
-      target: "node20.19",
+      target: "node26",
       sourcemap: linksSourceMaps ? "linked" : "external",
       sourcesContent: false,
       logLevel: "silent",

@@ -53,7 +53,7 @@ export async function buildQuickMain(folder) {
     bundle: true,
     format: "esm",
     platform: "node",
-    target: "node20.19",
+    target: "node26",
     external: ["pg-native", "light-my-request", "@fastify/fast-json-stringify-compiler"],
     define: { "import.meta.url": JSON.stringify(url) },
     plugins: [requiredBuiltins],

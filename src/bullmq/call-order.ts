@@ -70,8 +70,8 @@ export class CallOrder {
 
   #addLate<T>(call: () => Promise<T>, after: string[]): Promise<T> {
     const earlierAdd = this.#lateAdd;
-    let begin: () => void;
-    const begun = (this.#lateAdd = new Promise((resolve) => (begin = resolve)));
+    const { promise: begun, resolve: begin } = Promise.withResolvers<void>();
+    this.#lateAdd = begun;
     const add = (): Promise<T> => {
       if (this.#lateAdd === begun) this.#lateAdd = undefined;
       begin();

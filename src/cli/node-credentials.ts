@@ -1,4 +1,5 @@
 /** Holds a server's tokens, secrets and certificates, and the objects that use them. */
+import { getCACertificates } from "node:tls";
 import { errorText, systemErrorCode } from "../base/errors.ts";
 import type { Address, Connection, Network, TlsTrust } from "../base/network/network.ts";
 import { NodeNetwork } from "../base/network/node-network.ts";
@@ -12,7 +13,6 @@ import { Access, type TokenSettings, hashOf } from "../server/access.ts";
 import { type DialerParts, WebSocketDialer } from "../server/websocket/web-socket-dialer.ts";
 import type { LoadedConfiguration } from "./config/configuration.ts";
 import type { DocumentDialers } from "../node/document-links.ts";
-import { knownAuthorities } from "./known-authorities.ts";
 
 export class NodeCredentials {
   /** Authenticates clients on both ports. */
@@ -73,7 +73,8 @@ class MemberNetwork extends NodeTlsNetwork {
       if (!untrustedCode.test(systemErrorCode(cause) ?? "")) throw cause;
       const remedy =
         "add that node's CA certificate, or its self-signed one, to this node's tls-client-ca or NODE_EXTRA_CA_CERTS";
-      throw new Error(`${errorText(cause)}; ${remedy}`, { cause });
+      // Node appends advice of its own, about the system's authorities.
+      throw new Error(`${errorText(cause).split(";")[0]}; ${remedy}`, { cause });
     });
   }
 }
@@ -102,6 +103,7 @@ function dialerParts({
 
 /** The node presents its own certificate to peers, and also trusts its client CAs for them. */
 function peerTrust({ certificate, key, clientAuthorities }: TlsFiles): TlsTrust {
-  const authorities = clientAuthorities && [...knownAuthorities(), clientAuthorities].join("\n");
+  // An explicit list replaces the default authorities, so it must include them.
+  const authorities = clientAuthorities && [...getCACertificates(), clientAuthorities].join("\n");
   return { authorities, certificate, key };
 }

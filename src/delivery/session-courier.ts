@@ -60,8 +60,10 @@ export class SessionCourier implements Courier<DeliveredSession> {
     const records = delivered.records.map(jsonBytes);
     for (let step = 0; held.fate === "held"; step++) {
       // Another request has opened the breaker, so release the session until the handler recovers.
-      if (step > 0 && this.#handler.breaker.isOpen && keeper.caller.supports("sessionTurns"))
-        return void (await keeper.release(held));
+      if (step > 0 && this.#handler.breaker.isOpen && keeper.caller.supports("sessionTurns")) {
+        await keeper.release(held);
+        return;
+      }
       const data = {
         session,
         kind,

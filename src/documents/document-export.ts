@@ -52,7 +52,7 @@ export async function exportStore(
 ): Promise<ExportedDocument> {
   const head = must(store.head);
   const { base } = await store.readBase();
-  for await (const piece of store.scan(store.history.first)) void piece;
+  for await (const _ of store.scan(store.history.first));
   // If the base and order are omitted, loading rebuilds them from the full history.
   const content =
     base !== undefined && (await hasIntactOrder(store))
@@ -82,7 +82,7 @@ export async function exportStore(
 /** Throws TrubaError DOCUMENTDAMAGED if the order is damaged and cannot be rebuilt from history. */
 async function hasIntactOrder(store: DocumentStore): Promise<boolean> {
   try {
-    for await (const piece of store.settled(store.order.first)) void piece;
+    for await (const _ of store.settled(store.order.first));
     return true;
   } catch (error) {
     if (error instanceof TrubaError && store.history.first === 1) return false;

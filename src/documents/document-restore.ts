@@ -21,7 +21,10 @@ export async function restoreDocument(
   parts: StoreParts & { readonly random: Random },
 ): Promise<void> {
   const { files, clock, random, directory } = parts;
-  const { source: _, ...head } = readCheckpointHead(files, `${directory}/${checkpointName(1)}`);
+  const { source: _source, ...head } = readCheckpointHead(
+    files,
+    `${directory}/${checkpointName(1)}`,
+  );
   // Validate the file numbers, because they are used in paths.
   const numbers = [...head.history, ...head.order].map(({ file }) => file);
   if (head.name !== name || !numbers.every(Number.isSafeInteger))
@@ -31,8 +34,8 @@ export async function restoreDocument(
     );
   const { store, damage, missing } = openStore(parts);
   if ((damage ?? missing) !== undefined) throw must(damage ?? missing);
-  for await (const piece of store.scan(store.history.first)) void piece;
-  for await (const piece of store.settled(store.order.first)) void piece;
+  for await (const _ of store.scan(store.history.first));
+  for await (const _ of store.settled(store.order.first));
   const { base, restoreFrom, healed } = await store.readBase();
   if (healed) throw new TrubaError("DOCUMENTDAMAGED", "its checkpoint is damaged");
   const source = freshSource(random, "restore");

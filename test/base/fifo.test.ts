@@ -1,17 +1,17 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Fifo } from "../../src/base/fifo.ts";
 
 suite("Fifo", () => {
-  test("a Fifo behaves like an array under random pushes, shifts and pops", () => {
+  test("a Fifo behaves like an array under random pushes, shifts and pops", async () => {
     const step = fc.oneof(
       { weight: 5, arbitrary: fc.constant("push" as const) },
       { weight: 4, arbitrary: fc.constant("shift" as const) },
       { weight: 1, arbitrary: fc.constant("pop" as const) },
       { weight: 1, arbitrary: fc.constant("many" as const) },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 300 }), (steps) => {
         const queue = new Fifo<number>();
         const model: number[] = [];

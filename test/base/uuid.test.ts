@@ -34,8 +34,8 @@ suite("UUIDs (RFC 9562)", () => {
     assert.deepEqual([target[0], target[1], target[18], target[19]], [0xee, 0xee, 0xee, 0xee]);
   });
 
-  test("any 16 bytes round-trip through the text form", () => {
-    fc.assert(
+  test("any 16 bytes round-trip through the text form", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ minLength: 16, maxLength: 16 }), (bytes) => {
         assert.deepEqual(parse(formatUuid(bytes)), bytes);
       }),

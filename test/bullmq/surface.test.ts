@@ -152,7 +152,10 @@ suite("the public names of BullMQ", () => {
         assert.match(answer, ignored.includes(name) ? /^\w+ accepts$/ : /^\w+ (throws|rejects)$/);
       }
       const unknown = async () => give({ unheardOf: 1 });
-      if (taker === "add" || taker === "settings") return void (await unknown());
+      if (taker === "add" || taker === "settings") {
+        await unknown();
+        return;
+      }
       if (!(taker in events)) return assert.rejects(unknown, { code: "NOTSUPPORTED" });
       await unknown().then(() => setImmediate());
       assert.match(

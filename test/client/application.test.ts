@@ -98,7 +98,9 @@ for (const way of ways) {
     test("a refused call has its caller in the stack, and advises no command of a protocol", async () => {
       const missing = here.db.queue("missing");
       for (const call of [() => missing.push("1"), () => missing.count()]) {
-        const sendInvoice = async (): Promise<void> => void (await call());
+        const sendInvoice = async (): Promise<void> => {
+          await call();
+        };
         const { stack = "" } = await refusal(sendInvoice);
         assert.match(stack, /sendInvoice/);
         assert.doesNotMatch(stack, /QUEUE\.CREATE|PUT /);

@@ -48,7 +48,9 @@ async function respNodes(): Promise<Nodes> {
       Object.assign(clusters[at] ?? {}, { id, nodes: [addresses[at]], requests: [] });
       await nodes[at]?.listen();
     },
-    [Symbol.asyncDispose]: async () => void (await Promise.all(nodes.map((node) => node.die()))),
+    [Symbol.asyncDispose]: async () => {
+      await Promise.all(nodes.map((node) => node.die()));
+    },
   };
 }
 

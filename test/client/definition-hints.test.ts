@@ -62,7 +62,9 @@ test("a worker warns once of a schema that generates a default, but not of a con
     const orders = db.sessions(name, { record: schema });
     await Promise.all([jobs.create(), orders.create()]);
     await Promise.all([jobs.pushMany([{}, {}]), orders.start({}), orders.start({})]);
-    jobs.work(() => void handled++);
+    jobs.work(() => {
+      handled++;
+    });
     orders.handle(() => (handled++, { delete: true }));
   }
   await until(() => handled === 8);

@@ -1,7 +1,7 @@
 /** A value either survives the round trip through JSON or is rejected. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { queue, records, session } from "../../src/client/definitions.ts";
 import { jsonText } from "../../src/client/json-value.ts";
 import { open } from "../../src/embedded/open.ts";
@@ -47,11 +47,11 @@ suite("values as JSON", () => {
     assert.throws(() => jsonText(1n, "it"), /it cannot be written as JSON: .*BigInt/);
   });
 
-  test("other values, including dates and omitted members, encode as with JSON.stringify", () => {
+  test("other values, including dates and omitted members, encode as with JSON.stringify", async () => {
     const moment = new Date(0);
     const given = { moment, left: undefined, out: () => 1, kept: null, nested: [{ a: -0 }] };
     assert.equal(jsonText(given, "it"), JSON.stringify(given));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.jsonValue(), (value) => jsonText(value, "it") === JSON.stringify(value)),
       { seed: 8, numRuns: 200 },
     );

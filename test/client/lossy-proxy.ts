@@ -57,13 +57,15 @@ export class LossyProxy implements AsyncDisposable {
         this.#sockets.delete(socket);
       }
     };
-    const later = (action: () => unknown): void =>
-      void (this.delayMs === 0 ? action() : setTimeout(action, this.delayMs));
+    const later = (action: () => unknown): void => {
+      if (this.delayMs === 0) action();
+      else setTimeout(action, this.delayMs);
+    };
     for (const socket of [client, node]) {
       this.#sockets.add(socket);
       socket.on("error", () => later(end)).on("close", () => later(end));
     }
-    client.on("data", (bytes) => {
+    client.on("data", (bytes: Buffer) => {
       if (this.#isMeant?.(bytes) === true) {
         this.#isMeant = undefined;
         losing = true;

@@ -114,7 +114,9 @@ suite("a partition without a majority", () => {
       await world.pass(1_000);
       await outage.begin();
       let askedCount = 0;
-      calls.work(() => void askedCount++);
+      calls.work(() => {
+        askedCount++;
+      });
       await world.pass(1_000);
       assert.deepEqual([ended, askedCount], [[tag], 2]);
       await world.pass(10_000);

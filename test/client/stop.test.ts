@@ -47,7 +47,13 @@ const kinds = {
     work: (db: Truba, body: Body, options?: Options) =>
       db.workflows("work").work(quiet, (ctx) => {
         const rules = { attempts: 1, ...options };
-        return ctx.step("only", async ({ signal }) => void (await body(signal)), rules);
+        return ctx.step(
+          "only",
+          async ({ signal }) => {
+            await body(signal);
+          },
+          rules,
+        );
       }),
   },
 };
@@ -91,7 +97,13 @@ for (const way of ways)
         let [addedCount, doneCount] = [0, 0];
         // The stop meets the delivery before its pop, during it, and on the link.
         for (const turns of [0, 1, 2, 3, 10]) {
-          const worker = kind.work(far.db, () => void doneCount++, options);
+          const worker = kind.work(
+            far.db,
+            () => {
+              doneCount++;
+            },
+            options,
+          );
           await kind.add(near);
           addedCount++;
           await until(() => doneCount === addedCount && heldCount(node) === 0);

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { after, before, beforeEach, suite, test } from "node:test";
 import * as opentelemetry from "@opentelemetry/api";
 import { AsyncLocalStorageContextManager } from "@opentelemetry/context-async-hooks";
-import * as sdk from "@opentelemetry/sdk-trace-base";
+import * as sdk from "@opentelemetry/sdk-trace";
 import { silentLogger } from "../../src/base/logger.ts";
 import { VirtualClock } from "../../src/base/time/virtual-clock.ts";
 import { connect } from "../../src/embedded/connect.ts";
@@ -42,8 +42,8 @@ function within<T>(name: string, run: () => Promise<T>): Promise<T> {
 
 suite("OpenTelemetry", () => {
   before(() => {
-    const spanProcessors = [new sdk.SimpleSpanProcessor(exporter)];
-    trace.setGlobalTracerProvider(new sdk.BasicTracerProvider({ spanProcessors }));
+    const spanProcessors = [new sdk.SimpleSpanProcessor({ exporter })];
+    trace.setGlobalTracerProvider(new sdk.TracerProvider({ spanProcessors }));
     context.setGlobalContextManager(new AsyncLocalStorageContextManager());
   });
   beforeEach(() => exporter.reset());
@@ -205,7 +205,8 @@ suite("OpenTelemetry", () => {
     const rows = exporter
       .getFinishedSpans()
       .map(
-        ({ name, attributes }) => `${name}: ${keys.map((key) => attributes[key] ?? "-").join(" ")}`,
+        ({ name, attributes }) =>
+          `${name}: ${keys.map((key) => (attributes[key] ?? "-") as string | number).join(" ")}`,
       );
     assert.deepEqual(rows, [
       `push default: send ${task} - welcome -`,

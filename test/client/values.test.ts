@@ -166,8 +166,8 @@ suite("definitions", () => {
   });
 });
 
-test("base64 encoding follows RFC 4648 and round-trips any bytes", () => {
-  fc.assert(
+test("base64 encoding follows RFC 4648 and round-trips any bytes", async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 20_000 }), (bytes) => {
       assert.equal(toBase64(bytes), Buffer.from(bytes).toString("base64"));
       assert.deepEqual(fromBase64(toBase64(bytes)), bytes);

@@ -270,7 +270,9 @@ suite("the mounted console and its framework", () => {
     assert.equal(await outcome(handler(request)), "BADCONTENTTYPE");
 
     let cancels = 0;
-    const cancel = () => void cancels++;
+    const cancel = () => {
+      cancels++;
+    };
     const chunk = Buffer.alloc(2 ** 20);
     const endless = new ReadableStream({ pull: (stream) => stream.enqueue(chunk), cancel });
     assert.equal(await outcome(handler(pushing({ body: endless }))), "TOOLARGE");

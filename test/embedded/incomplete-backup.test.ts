@@ -104,7 +104,9 @@ suite("a backup that lacks values", () => {
       ({ task } = await first.queue("default").push(doomed));
       cart = await first.sessions("cart").start(doomed);
       const flow = first.workflows("flow");
-      await using _worker = flow.work(async (ctx) => void (await ctx.step("step", () => doomed)));
+      await using _worker = flow.work(async (ctx) => {
+        await ctx.step("step", () => doomed);
+      });
       await flow.result((await flow.start(null, { id: "run-1" })).id);
     });
     await refusal(db.backup(folder.file));

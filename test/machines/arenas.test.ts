@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { OperationWriter } from "../../src/machines/operation.ts";
 
 function batchOf(writer: OperationWriter, bytes: Buffer): Buffer {
@@ -21,7 +21,7 @@ suite("arenas", () => {
     assert.equal(buffers.size, 2);
   });
 
-  test("a batch keeps its bytes until it is released", () => {
+  test("a batch keeps its bytes until it is released", async () => {
     const size = fc.integer({ min: 1, max: 30 }).map((steps) => steps * 10_000);
     const step = fc.oneof({ arbitrary: size, weight: 3 }, fc.constantFrom("release", "clear"), {
       arbitrary: fc.constant("release"),
@@ -42,6 +42,6 @@ suite("arenas", () => {
         for (const { batch, written } of pending) assert.ok(batch.equals(written));
       }
     });
-    fc.assert(property, { numRuns: 40 });
+    await fc.assert(property, { numRuns: 40 });
   });
 });

@@ -97,7 +97,7 @@ function openGroup(): OperationWriter {
 }
 
 suite("encoding of operations", () => {
-  test("random batches round-trip, and later writes never overwrite an earlier batch", () => {
+  test("random batches round-trip, and later writes never overwrite an earlier batch", async () => {
     const sequences = fc.array(
       fc.record({
         header: fc.integer({ min: 0, max: 40 }),
@@ -105,7 +105,7 @@ suite("encoding of operations", () => {
       }),
       { maxLength: 6 },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(sequences, (all) => {
         const writer = new OperationWriter();
         const taken = all.map(({ header, operations }) => {
@@ -129,8 +129,8 @@ suite("encoding of operations", () => {
     );
   });
 
-  test("u8, u16, u32 and f64 fields round-trip", () => {
-    fc.assert(
+  test("u8, u16, u32 and f64 fields round-trip", async () => {
+    await fc.assert(
       fc.property(
         fc.integer({ min: 0, max: 255 }),
         fc.integer({ min: 0, max: 65_535 }),

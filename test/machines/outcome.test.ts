@@ -61,8 +61,8 @@ function reason(outcome: Outcome): string | undefined {
 }
 
 suite("encoding of outcomes", () => {
-  test("every kind of outcome round-trips", () => {
-    fc.assert(
+  test("every kind of outcome round-trips", async () => {
+    await fc.assert(
       fc.property(fc.oneof(flat, group), (outcome) => {
         assert.deepEqual(decodeOutcome(encodeOutcome(outcome)), outcome);
       }),
@@ -75,8 +75,8 @@ suite("encoding of outcomes", () => {
     assert.equal(encodeOutcome(outcome).length, 1);
   });
 
-  test("rejects a stored outcome that is truncated or has trailing bytes", () => {
-    fc.assert(
+  test("rejects a stored outcome that is truncated or has trailing bytes", async () => {
+    await fc.assert(
       fc.property(fc.oneof(flat, group), (outcome) => {
         const bytes = encodeOutcome(outcome);
         assert.throws(() => decodeOutcome(Buffer.concat([bytes, Buffer.of(0)])), AssertionError);

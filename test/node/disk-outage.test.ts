@@ -196,7 +196,9 @@ suite("an outage on a full disk (P8)", () => {
     const orders = clientOf(world).workflows("orders");
     let runs = 0;
     world.node.setDiskSpace(none);
-    orders.work({ onError() {} }, async () => void runs++);
+    orders.work({ onError() {} }, async () => {
+      runs++;
+    });
     await world.rest();
     world.node.setDiskSpace(enough);
     await world.rest();

@@ -156,7 +156,9 @@ suite("the last reserve", () => {
     await copy.stop();
     await using split = await openWorld(8, { files: copy.files, partitions: 3 });
     let finished = 0;
-    work(split, () => void finished++);
+    work(split, () => {
+      finished++;
+    });
     await split.clock.advance("100s");
     assert.deepEqual([finished, split.node.workWatch.warning], [36, undefined]);
   });
@@ -208,7 +210,9 @@ suite("the last reserve", () => {
     await clock.advance("2s");
     assert.equal((await db.queue("{q}2").stats()).waiting, 15);
     let finished = 0;
-    db.queue("{q}2").work(() => void finished++);
+    db.queue("{q}2").work(() => {
+      finished++;
+    });
     await clock.advance("5s");
     assert.equal(finished, 20);
   });

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { LogClock } from "../../src/partition/log-clock.ts";
 import { SimulatedClock } from "../../simulator/simulated-clock.ts";
 
@@ -19,8 +19,8 @@ const step = fc.record({
 });
 
 suite("log time", () => {
-  test("Q1: log time never goes back, never stands still, and never lags the wall clock", () => {
-    fc.assert(
+  test("Q1: log time never goes back, never stands still, and never lags the wall clock", async () => {
+    await fc.assert(
       fc.property(
         fc.array(step, { maxLength: 60 }),
         fc.integer({ min: -100_000, max: 100_000 }),

@@ -1,7 +1,7 @@
 /** The short form of the events within a map. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { encodeCompact } from "../../src/protocol/compact-event.ts";
 import {
   decodeEvent,
@@ -48,7 +48,7 @@ test("stored compact records decode to their events", () => {
   assert.throws(() => decodeHistory([must(records[0]), must(records[2])]), { code: "DATAVERSION" });
 });
 
-test("a compact event decodes like its full form, whatever its base is", () => {
+test("a compact event decodes like its full form, whatever its base is", async () => {
   const events = fc.record(
     {
       event: fc.constantFrom("begun", "attempt", "error", "done"),
@@ -72,5 +72,5 @@ test("a compact event decodes like its full form, whatever its base is", () => {
       decodeEvent(encodeEvent(event as HistoryEvent, value), []),
     ),
   );
-  fc.assert(property, { seed: 1, numRuns: 300 });
+  await fc.assert(property, { seed: 1, numRuns: 300 });
 });

@@ -1,7 +1,7 @@
 /** Configuration changes against the published tables, the invariants and a simple model. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Members } from "../../src/raft/members.ts";
 import {
   changeKinds,
@@ -132,8 +132,8 @@ suite("published tables of configuration changes", () => {
 });
 
 suite("members under random changes (thesis chapter 4)", () => {
-  test("the invariants hold after every membership change, and a rejected one changes nothing", () => {
-    fc.assert(
+  test("the invariants hold after every membership change, and a rejected one changes nothing", async () => {
+    await fc.assert(
       fc.property(commands, (list) => {
         let members = membersOf({ voters: [1] });
         for (const { kind, changes, autoLeave } of list) {
@@ -148,8 +148,8 @@ suite("members under random changes (thesis chapter 4)", () => {
     );
   });
 
-  test("a joint change gives each id its last requested role and keeps remaining voters' progress", () => {
-    fc.assert(
+  test("a joint change gives each id its last requested role and keeps remaining voters' progress", async () => {
+    await fc.assert(
       fc.property(commands, fc.array(change, { maxLength: 8 }), (list, changes) => {
         let members = membersOf({ voters: [1] });
         for (const one of list) {
@@ -175,8 +175,8 @@ suite("members under random changes (thesis chapter 4)", () => {
     );
   });
 
-  test("any majorities before and after a simple change share a voter (thesis 4.1)", () => {
-    fc.assert(
+  test("any majorities before and after a simple change share a voter (thesis 4.1)", async () => {
+    await fc.assert(
       fc.property(commands, (list) => {
         let members = membersOf({ voters: [1, 2, 3] });
         for (const { changes } of list) {
@@ -193,8 +193,8 @@ suite("members under random changes (thesis chapter 4)", () => {
     );
   });
 
-  test("members round-trip through the configuration stored in a checkpoint", () => {
-    fc.assert(
+  test("members round-trip through the configuration stored in a checkpoint", async () => {
+    await fc.assert(
       fc.property(commands, (list) => {
         let members = membersOf({ voters: [1] });
         for (const { kind, changes, autoLeave } of list) {

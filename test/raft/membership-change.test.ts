@@ -1,7 +1,7 @@
 /** The encoding of configuration changes: pinned bytes, round trips and invalid input. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import {
   changeKinds,
   decodeChange,
@@ -52,8 +52,8 @@ suite("configuration changes in the log (thesis chapter 4)", () => {
     assert.deepEqual(Object.values(changeKinds), [1, 2, 3, 4, 5]);
   });
 
-  test("every configuration change round-trips", () => {
-    fc.assert(
+  test("every configuration change round-trips", async () => {
+    await fc.assert(
       fc.property(change, fc.constantFrom(1 as const, 2 as const), (one, form) => {
         assert.deepEqual(decodeChange(encodeChange(one, form)), { form, ...one });
       }),
@@ -85,8 +85,8 @@ suite("configuration changes in the log (thesis chapter 4)", () => {
     });
   }
 
-  test("P7: arbitrary bytes either decode to a change or fail with DATADAMAGED", () => {
-    fc.assert(
+  test("P7: arbitrary bytes either decode to a change or fail with DATADAMAGED", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 40 }), (bytes) => {
         try {
           const { form, ...one } = decodeChange(Buffer.from(bytes));

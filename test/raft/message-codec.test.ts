@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { TrubaError } from "../../src/base/errors.ts";
 import { decodeMessage, encodeMessage, messageBytes } from "../../src/raft/message-codec.ts";
 import { type Message, messageTypes } from "../../src/raft/vocabulary.ts";
@@ -61,8 +61,8 @@ function assertValidOrRejected(bytes: Buffer): void {
 }
 
 suite("Raft message encoding", () => {
-  test("every Raft message round-trips", () => {
-    fc.assert(
+  test("every Raft message round-trips", async () => {
+    await fc.assert(
       fc.property(message, (one) => {
         const bytes = encodeMessage(one);
         assert.equal(bytes.length, messageBytes(one));
@@ -72,10 +72,10 @@ suite("Raft message encoding", () => {
     );
   });
 
-  test("decoded entry data is a view into the frame, not a copy", () => {
-    const one = fc.sample(
+  test("decoded entry data is a view into the frame, not a copy", async () => {
+    const one = await fc.sample(
       message.filter(({ entries }) => (entries[0]?.data.length ?? 0) > 0),
-      1,
+      { numRuns: 1 },
     );
     for (const each of one) {
       const bytes = encodeMessage(each);
@@ -83,8 +83,8 @@ suite("Raft message encoding", () => {
     }
   });
 
-  test("a truncated, extended or altered message is rejected or decodes to a valid message", () => {
-    fc.assert(
+  test("a truncated, extended or altered message is rejected or decodes to a valid message", async () => {
+    await fc.assert(
       fc.property(message, fc.nat(), fc.nat({ max: 255 }), (one, place, value) => {
         const bytes = encodeMessage(one);
         assertValidOrRejected(bytes.subarray(0, place % bytes.length));
@@ -97,8 +97,8 @@ suite("Raft message encoding", () => {
     );
   });
 
-  test("random bytes are rejected or decode to a valid message", () => {
-    fc.assert(
+  test("random bytes are rejected or decode to a valid message", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 300 }), (bytes) => {
         const garbage = Buffer.from(bytes);
         assertValidOrRejected(garbage);

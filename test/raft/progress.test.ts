@@ -3,7 +3,7 @@
  */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Inflights } from "../../src/raft/inflights.ts";
 import { Progress } from "../../src/raft/progress.ts";
 import { byRound } from "../support/round.ts";
@@ -21,7 +21,7 @@ function replicating(match: number, messages = 3): Progress {
 }
 
 suite("the window of appends in flight (thesis 10.2.1)", () => {
-  test("the in-flight window behaves like a plain list of messages", () => {
+  test("the in-flight window behaves like a plain list of messages", async () => {
     const commands = fc.array(
       fc.oneof(
         {
@@ -48,7 +48,7 @@ suite("the window of appends in flight (thesis 10.2.1)", () => {
       fc.oneof(fc.integer({ min: 1, max: 30 }), fc.constant(Infinity)),
       fc.oneof(fc.integer({ min: 1, max: 200 }), fc.constant(Infinity)),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(limits, commands, ([maxMessages, maxBytes], steps) => {
         const inflights = new Inflights(maxMessages, maxBytes);
         let list: { index: number; bytes: number }[] = [];
@@ -238,7 +238,7 @@ suite("progress of a member (thesis 3.5, 10.2.1)", () => {
     assert.throws(() => progress.reset(5, 5), /must be above the match index/);
   });
 
-  test("under random events, match stays below next and never falls, and a full window pauses", () => {
+  test("under random events, match stays below next and never falls, and a full window pauses", async () => {
     const index = fc.nat(30);
     const steps = fc.array(
       fc.oneof(
@@ -251,7 +251,7 @@ suite("progress of a member (thesis 3.5, 10.2.1)", () => {
       ),
       { maxLength: 100 },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(steps, (list) => {
         const progress = newProgress(5, 4, 40);
         for (const [kind, a, b] of list) {

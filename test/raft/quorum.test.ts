@@ -1,7 +1,7 @@
 /** Simple and joint quorums, checked against the published tables and the definition. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { committedIndex, voteResult } from "../../src/raft/quorum.ts";
 import type { ReplicaId } from "../../src/raft/vocabulary.ts";
 import { publishedFiles } from "../raft-scenarios/published-files.ts";
@@ -30,8 +30,8 @@ suite("quorums (thesis 3.6.2, 4.3)", () => {
     });
   }
 
-  test("P1: an index is committed if and only if a majority of each voter set holds it", () => {
-    fc.assert(
+  test("P1: an index is committed if and only if a majority of each voter set holds it", async () => {
+    await fc.assert(
       fc.property(ids, ids, matches, (voters, outgoing, match) => {
         const committed = committedIndex(voters, outgoing, (id) => match[id]);
         // Applies the definition to every possible index.
@@ -48,8 +48,8 @@ suite("quorums (thesis 3.6.2, 4.3)", () => {
     );
   });
 
-  test("an election is won by a majority of each set, and lost once that is impossible", () => {
-    fc.assert(
+  test("an election is won by a majority of each set, and lost once that is impossible", async () => {
+    await fc.assert(
       fc.property(ids, ids, votes, (voters, outgoing, vote) => {
         const result = voteResult(voters, outgoing, (id) => vote[id]);
         const wonIf = (open: boolean): boolean =>
@@ -66,8 +66,8 @@ suite("quorums (thesis 3.6.2, 4.3)", () => {
     );
   });
 
-  test("raising a match index never lowers the commit index", () => {
-    fc.assert(
+  test("raising a match index never lowers the commit index", async () => {
+    await fc.assert(
       fc.property(
         ids,
         ids,

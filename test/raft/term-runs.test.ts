@@ -1,7 +1,7 @@
 /** The run-length encoding of a log's terms, checked against a plain list of terms. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { TermRuns } from "../../src/raft/term-runs.ts";
 
 /** The term of each entry, starting at the base. */
@@ -49,8 +49,8 @@ const steps = fc.array(
 );
 
 suite("term runs (thesis 3.5, log matching)", () => {
-  test("term runs match a plain list under random appends, truncations and compactions", () => {
-    fc.assert(
+  test("term runs match a plain list under random appends, truncations and compactions", async () => {
+    await fc.assert(
       fc.property(fc.nat(5), fc.nat(3), steps, (base, term, list) => {
         const runs = new TermRuns(base, term);
         let model: Model = { base, terms: [term] };

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { slotOf } from "../../src/slots/slots.ts";
 import { tagOfKey, tagOfRecordKey } from "../../src/slots/tags.ts";
 
@@ -21,9 +21,9 @@ suite("tags of keys", () => {
     assert.equal(tagOfKey("x".repeat(65)), undefined);
   });
 
-  test("the tag of any key maps to that key's slot", () => {
+  test("the tag of any key maps to that key's slot", async () => {
     const key = fc.string({ unit: fc.constantFrom("a", "B", "{", "}", "é"), maxLength: 12 });
-    fc.assert(
+    await fc.assert(
       fc.property(key, (text) => {
         const tag = tagOfKey(text);
         if (tag !== undefined && tag !== "") assert.equal(slot(`{${tag}}`), slot(text));

@@ -215,7 +215,9 @@ suite("P7: a disk error leaves the store unchanged", () => {
     await addRows(world, store, first);
     world.disk.fail({ on: "sync", code: "EIO", path: /\.run$/ });
     const created: string[] = [];
-    world.disk.onOperation = ({ kind, path }) => void (kind === "create" && created.push(path));
+    world.disk.onOperation = ({ kind, path }) => {
+      if (kind === "create") created.push(path);
+    };
     await assert.rejects(addRows(world, store, second), { code: "EIO" });
     await addRows(world, store, second);
     const sortedFiles = created.filter((path) => path.endsWith(".run"));

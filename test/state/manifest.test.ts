@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { AssertionError } from "../../src/base/assert.ts";
 import { checksum } from "../../src/base/checksum.ts";
 import { TrubaError } from "../../src/base/errors.ts";
@@ -30,9 +30,9 @@ suite("manifest", () => {
     assert.deepEqual(decodeManifest(encodeManifest(manifest), "manifest", 7), manifest);
   });
 
-  test("any JSON state round-trips, and equal states encode to equal bytes", () => {
+  test("any JSON state round-trips, and equal states encode to equal bytes", async () => {
     const state = fc.dictionary(fc.string(), fc.jsonValue());
-    fc.assert(
+    await fc.assert(
       fc.property(state, (content) => {
         const bytes = encodeManifest({ ...manifest, state: content });
         const read = decodeManifest(bytes, "manifest", 7).state;
@@ -43,8 +43,8 @@ suite("manifest", () => {
     );
   });
 
-  test("P7: rejects arbitrary bytes as a manifest with a coded error, and never crashes", () => {
-    fc.assert(
+  test("P7: rejects arbitrary bytes as a manifest with a coded error, and never crashes", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), fc.boolean(), (bytes, sealed) => {
         const line = Buffer.from(bytes);
         const sum = checksum(line).toString(16).padStart(8, "0");

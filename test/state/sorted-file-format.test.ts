@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { AssertionError } from "../../src/base/assert.ts";
 import { checksum } from "../../src/base/checksum.ts";
 import { limits } from "../../src/base/limits.ts";
@@ -104,7 +104,7 @@ suite("sorted file", () => {
       .map(([table, key]) => `${table}/${key}`);
     const body = fc.string({ unit: "binary-ascii", maxLength: 300 });
     await fc.assert(
-      fc.asyncProperty(fc.array(fc.tuple(name, body), { maxLength: 40 }), async (pairs) => {
+      fc.property(fc.array(fc.tuple(name, body), { maxLength: 40 }), async (pairs) => {
         const content = new Map(pairs);
         assert.equal(textOf(await writtenAndRead(content)), textOf(content));
       }),

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { fromBase64 } from "../../src/client/http/base64.ts";
 import type { NodeStatus } from "../../src/protocol/node-status.ts";
 import type { FoundQueues } from "../../src/protocol/overview.ts";
@@ -12,21 +12,21 @@ import { base64Of, indented, textOf } from "../../web/values.ts";
 const seeded = { seed: 28, numRuns: 300 };
 
 suite("the console's URLs and text formatting", () => {
-  test("any name and parameter round-trip through a console URL", () => {
+  test("any name and parameter round-trip through a console URL", async () => {
     const name = fc.string({ unit: "grapheme", minLength: 1 });
     const awkward = fc.oneof(name, fc.constantFrom("..", "a/b", "?", "#", "%", "a b+c", "&x=1"));
     const kept = fc.property(fc.array(awkward), awkward, (path, match) => {
       const { hash } = new URL(href(path, { match }), "http://localhost/");
       assert.deepEqual(addressOf(hash), { path, query: { match } });
     });
-    fc.assert(kept, seeded);
+    await fc.assert(kept, seeded);
   });
 
-  test("JSON is indented like JSON.stringify output, but without rounding numbers", () => {
+  test("JSON is indented like JSON.stringify output, but without rounding numbers", async () => {
     const same = fc.property(fc.json({ maxDepth: 4 }), (text) => {
       assert.equal(indented(text), JSON.stringify(JSON.parse(text), undefined, 2));
     });
-    fc.assert(same, seeded);
+    await fc.assert(same, seeded);
     assert.equal(indented("[ 9007199254740993,1.10 ]"), "[\n  9007199254740993,\n  1.10\n]");
     assert.equal(indented("not {json}, at: all"), "not {json}, at: all");
     assert.ok(indented(`${"[".repeat(2_000)}${"]".repeat(2_000)}`).length < 200_000);

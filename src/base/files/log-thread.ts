@@ -7,6 +7,7 @@
 import { constants, fdatasyncSync, writeSync } from "node:fs";
 import { Worker } from "node:worker_threads";
 import { assert, must } from "../assert.ts";
+import { asError } from "../errors.ts";
 import { Fifo } from "../fifo.ts";
 import { type LogWrite, logWriteMaxBytes } from "./log-file.ts";
 
@@ -91,7 +92,7 @@ export class LogThread {
       stderr: true,
     });
     this.#worker.on("message", (result: Result) => this.#settle(result));
-    this.#worker.on("error", (error) => this.#fail(error));
+    this.#worker.on("error", (error) => this.#fail(asError(error)));
     this.#worker.on("exit", () => this.#fail(new Error("the log's thread has ended")));
   }
 

@@ -207,9 +207,9 @@ export class NodeFileSystem implements FileSystem {
   }
 
   /**
-   * The unit of statfs block counts, which Node reports from version 24.21 on. Earlier versions
-   * report only the transfer size, which is equal on local disks but up to 256 times larger on VM
-   * mounts. There the `stat` command is used, with the transfer size as fallback.
+   * The unit of statfs block counts, which not every runtime reports. The others report only the
+   * transfer size, which is equal on local disks but up to 256 times larger on VM mounts.
+   * There the `stat` command is used, with the transfer size as fallback.
    */
   #blockSize(path: string, found: { bsize: number; frsize?: number }): number {
     if (found.frsize !== undefined) return found.frsize;

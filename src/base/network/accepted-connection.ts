@@ -42,7 +42,7 @@ class AcceptedConnection extends NodeConnection {
 
   constructor(handle: SocketHandle, input: Buffer) {
     const onread = { buffer: input, callback: (bytes: number) => this.#read(input, bytes) };
-    const options = { handle, allowHalfOpen: true, onread };
+    const options: object = { handle, allowHalfOpen: true, onread };
     const socket = new Socket(options);
     super(socket);
     this.#socket = socket;

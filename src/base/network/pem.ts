@@ -78,7 +78,7 @@ function certificatesIn(bytes: Uint8Array): readonly PemBlock[] | { readonly pro
   for (const [at, { text }] of certificates.entries()) {
     try {
       // Throws if the certificate is unreadable.
-      void new X509Certificate(text).serialNumber;
+      const _ = new X509Certificate(text);
     } catch (error) {
       const which =
         certificates.length === 1 ? "a certificate" : `a certificate (number ${at + 1})`;

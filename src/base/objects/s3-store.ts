@@ -146,7 +146,9 @@ export class S3Store implements ObjectStore {
 async function sha256Of(bytes: Buffer): Promise<string> {
   if (bytes.length <= limits.archiveSmallBytes)
     return createHash("sha256").update(bytes).digest("hex");
-  return Buffer.from(await crypto.subtle.digest("SHA-256", bytes)).toString("hex");
+  return Buffer.from(await crypto.subtle.digest("SHA-256", bytes as Buffer<ArrayBuffer>)).toString(
+    "hex",
+  );
 }
 
 /** Node has no MD5 in the thread pool, so a large object takes several turns of the event loop. */

@@ -103,10 +103,9 @@ export class CommandSender {
     const options = { ...given, patience: this.#patience };
     this.#options = options;
     this.#ids = new RequestIds(options.random);
-    let settle: (error?: TrubaError) => void;
-    this.connected = new Promise((resolve, reject) => {
-      settle = (error) => (error === undefined ? resolve() : reject(error));
-    });
+    const { promise, resolve, reject } = Promise.withResolvers<void>();
+    const settle = (error?: TrubaError): void => (error === undefined ? resolve() : reject(error));
+    this.connected = promise;
     this.#failover = new Failover(options, {
       connected: (link) => {
         this.#triedAll = false;

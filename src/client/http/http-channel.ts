@@ -175,7 +175,9 @@ export class HttpChannel implements Channel {
       const returned = giveBackTasks(this, queue, late);
       if (demand.detached !== true) return returned;
       this.#awaitedCount++;
-      return returned.then(() => void this.#awaitedCount--);
+      return returned.then(() => {
+        this.#awaitedCount--;
+      });
     });
   }
 

@@ -306,7 +306,7 @@ export class Worker<Out> extends HandlerPool<Task<unknown>> {
       const returned = await processing(caller, work, () =>
         attempt.run(() => {
           // A value that does not fit the schema fails before the handler runs.
-          void task.value;
+          const { value: _ } = task;
           // A stop may have come while the schema was checking the value.
           if (held.wasStopped) throw held.signal.reason;
           return this.#handler(task, attempt);

@@ -489,7 +489,8 @@ export class Workflows<Types extends WorkflowTypes = WorkflowTypes> {
       ...present({ force, from, only: only === undefined ? only : jsonText(only, "only") }),
     };
     if (dryRun) return this.#caller.call("workflow.dryrun", request, { signal: given.signal });
-    return void (await this.#caller.call("workflow.retry", request, given));
+    await this.#caller.call("workflow.retry", request, given);
+    return undefined;
   }
 
   /**

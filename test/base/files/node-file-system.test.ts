@@ -88,7 +88,7 @@ suite("NodeFileSystem", () => {
       using _ = replaced({ statfsSync: () => told });
       assert.equal(new NodeFileSystem().freeBytesSync("/"), 40_960_000);
     }
-    // Node before 24.21 does not report `frsize`, so the size comes from the `stat` command.
+    // Where a runtime does not report `frsize`, the size comes from the `stat` command.
     const { bsize } = fs.statfsSync("/");
     using _ = replaced({ statfsSync: () => ({ bavail: 10_000, bsize: 1_048_576 }) });
     const expected = process.platform === "linux" ? 10_000 * bsize : 10_000 * 1_048_576;

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { pathToFileURL } from "node:url";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { intendedPath, readPath } from "../../../src/base/files/user-path.ts";
 import type { PathSurroundings } from "../../../src/base/files/user-path.ts";
 import { byRound } from "../../support/round.ts";
@@ -141,7 +141,7 @@ suite("user-supplied paths", () => {
     for (const path of there) assert.equal(read(path, { exists: (one) => there.has(one) }), path);
   });
 
-  test("any text yields either a reason or a path that normalizes to itself", () => {
+  test("any text yields either a reason or a path that normalizes to itself", async () => {
     const piece = fc.constantFrom(
       "~",
       "/",
@@ -162,7 +162,7 @@ suite("user-supplied paths", () => {
       "\ud800",
     );
     const texts = fc.array(piece, { maxLength: 9 }).map((pieces) => pieces.join(""));
-    fc.assert(
+    await fc.assert(
       fc.property(texts, (text) => {
         const reading = intendedPath(text, machine());
         if ("path" in reading) assert.deepEqual(intendedPath(reading.path, machine()), reading);

@@ -28,8 +28,8 @@ suite("user-supplied text", () => {
     }
   });
 
-  test("random text round-trips through UTF-8", () => {
-    fc.assert(
+  test("random text round-trips through UTF-8", async () => {
+    await fc.assert(
       fc.property(fc.string({ unit: "grapheme", maxLength: 40 }), (given) => {
         fc.pre(!given.startsWith("\ufeff") && !given.slice(0, 2).includes("\0"));
         assert.deepEqual(readText(Buffer.from(given)), { text: given });

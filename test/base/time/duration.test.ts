@@ -55,10 +55,10 @@ suite("durations as text", () => {
     assert.equal(readDuration(`${"1".repeat(1_000_000)}s`), undefined);
   });
 
-  test("a whole number of milliseconds round-trips through its text", () => {
+  test("a whole number of milliseconds round-trips through its text", async () => {
     assert.equal(durationText(90_000), "1m30s");
     assert.equal(durationText(0), "0s");
-    fc.assert(
+    await fc.assert(
       fc.property(fc.maxSafeNat(), (ms) => {
         assert.equal(readDuration(durationText(ms)), ms);
       }),

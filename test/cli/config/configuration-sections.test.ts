@@ -1,7 +1,7 @@
 /** The `tokens` and `sessions` sections. Every error has a line number and shows no secret. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { checkKinds } from "../../../src/machines/sessions/kinds.ts";
 import { load, problems, refuses } from "./configuration-fixture.ts";
 import { byRound } from "../../support/round.ts";
@@ -222,7 +222,7 @@ suite("session kinds in the file", () => {
     ]);
   });
 
-  test("the state machine accepts every set of kinds that the file accepts", () => {
+  test("the state machine accepts every set of kinds that the file accepts", async () => {
     const number = fc.oneof(
       fc.integer({ min: -2, max: 2 ** 33 }),
       fc.constantFrom(1, 2, 0.5, 1.0005),
@@ -230,7 +230,7 @@ suite("session kinds in the file", () => {
     const setting = fc.constantFrom("delay", "spread", "repeats", "length", "silence");
     const kind = fc.tuple(fc.integer({ min: 0, max: 5 }), fc.dictionary(setting, number));
     const name = fc.oneof(fc.string({ maxLength: 70 }), fc.constantFrom("a", "b", "__proto__"));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.tuple(name, kind), { maxLength: 4 }), (all) => {
         const lines = all.map(([key, [id, settings]]) => {
           const parts = Object.entries(settings).map(([part, value]) => `${part}: ${value}`);

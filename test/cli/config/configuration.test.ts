@@ -1,7 +1,7 @@
 /** Loading the configuration from its four sources, with all problems reported together. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { problemsText } from "../../../src/cli/config/configuration-problem.ts";
 import { environmentNameOf, keyOf, optionNames, options } from "../../../src/cli/config/options.ts";
 import { load, problems, refuses } from "./configuration-fixture.ts";
@@ -343,7 +343,7 @@ suite("configuration fuzzing", () => {
   );
   const names = fc.constantFrom(...optionNames);
 
-  test("loading arbitrary input never throws and yields either values or problems", () => {
+  test("loading arbitrary input never throws and yields either values or problems", async () => {
     const flags = fc.dictionary(names, fc.oneof(junk, fc.anything()));
     const environment = fc.dictionary(
       fc.oneof(
@@ -357,7 +357,7 @@ suite("configuration fuzzing", () => {
       lines.map((all) => all.map(([key, value]) => `${key}: ${value}`).join("\n")),
       fc.uint8Array({ maxLength: 200 }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(flags, environment, file, fc.array(junk), (f, e, text, unplaced) => {
         const { values, problems: found } = load({
           flags: f,
@@ -383,8 +383,8 @@ suite("configuration fuzzing", () => {
     );
   });
 
-  test("partitions accepts exactly the integers from 1 to 1,024", () => {
-    fc.assert(
+  test("partitions accepts exactly the integers from 1 to 1,024", async () => {
+    await fc.assert(
       fc.property(fc.integer(), (number) => {
         const found = problems({ flags: { partitions: String(number) } });
         assert.equal(found.length === 0, number >= 1 && number <= 1_024);

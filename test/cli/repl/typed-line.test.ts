@@ -58,8 +58,8 @@ suite("shell-style splitting", () => {
     });
   }
 
-  test("any bytes round-trip as escapes in double quotes, or literally in single quotes", () => {
-    fc.assert(
+  test("any bytes round-trip as escapes in double quotes, or literally in single quotes", async () => {
+    await fc.assert(
       fc.property(fc.array(fc.uint8Array({ maxLength: 20 }), { maxLength: 5 }), (words) => {
         const escaped = words.map((word) => `"${hexEscaped(word)}"`).join(" ");
         assert.deepEqual(
@@ -154,7 +154,7 @@ suite("parsing a REPL line", () => {
       if (verb === "workflow.turn" || verb === "workflow.receipt") continue;
       for (const name of [verb.toUpperCase(), verb.replace(".", " ")]) {
         const typed = read(`${name} a 1 2 3 4 5`);
-        const isVerb = typed.kind === "request" && typed.verb === verb;
+        const isVerb: boolean = typed.kind === "request" && typed.verb === verb;
         const isUsage = typed.kind === "refused" && typed.text.includes("usage: ");
         assert.ok(isVerb || isUsage, `${name}: ${JSON.stringify(typed)}`);
       }

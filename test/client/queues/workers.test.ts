@@ -23,7 +23,7 @@ for (const way of ways) {
       const done = new Set<number>();
       let running = 0;
       let most = 0;
-      await using worker = jobs.work({ concurrency: 5 }, async (task) => {
+      await using worker = jobs.work({ concurrency: 5 }, async (task): Promise<void> => {
         most = Math.max(most, ++running);
         assert.ok(worker.inHand <= 5);
         await sleep(1);
@@ -111,7 +111,9 @@ for (const way of ways) {
       const errors: unknown[] = [];
       await using worker = jobs.work(
         { backoff: quick, onError: (error) => void errors.push(error) },
-        () => void calls++,
+        () => {
+          calls++;
+        },
       );
       await until(async () => (await jobs.count()).dead === 1, "it is dead");
       assert.equal(calls, 0);

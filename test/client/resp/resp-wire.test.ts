@@ -110,7 +110,7 @@ function valuesOf(field: VerbField): fc.Arbitrary<unknown> {
 
 suite("requests over RESP", () => {
   for (const verb of [...tableVerbs, ...documentVerbNames]) {
-    test(`the server parses ${verb.toUpperCase()} as the client wrote it`, () => {
+    test(`the server parses ${verb.toUpperCase()} as the client wrote it`, async () => {
       const fields: readonly VerbField[] = verbs[verb].fields;
       const parser = new VerbParser(verb.toUpperCase(), fields);
       const required = fields
@@ -128,7 +128,7 @@ suite("requests over RESP", () => {
         ),
         { requiredKeys: required },
       );
-      fc.assert(
+      await fc.assert(
         fc.property(request, (asked) => {
           const out = new RequestBuffer();
           // Document verbs are encoded from the same table.

@@ -53,12 +53,14 @@ for (const name of ["{r}jobs", "{other}jobs"])
   suite(`batches for the queue ${name}`, () => {
     const jobs = queue(name, { schema: json<number>() });
     const count = 12;
-    const mapOfTasks: WorkflowFunction = async (run) =>
-      void (await run.map("all", upTo(count), { concurrency: 5 }, (ctx, item) =>
+    const mapOfTasks: WorkflowFunction = async (run) => {
+      await run.map("all", upTo(count), { concurrency: 5 }, (ctx, item) =>
         ctx.task("job", jobs, item),
-      ));
-    const allTasks: WorkflowFunction = async (ctx) =>
-      void (await Promise.all(upTo(count).map((item) => ctx.task("job", jobs, item))));
+      );
+    };
+    const allTasks: WorkflowFunction = async (ctx) => {
+      await Promise.all(upTo(count).map((item) => ctx.task("job", jobs, item)));
+    };
     const mapOfGroups: WorkflowFunction = (run) =>
       run.map("all", upTo(count), { concurrency: 5 }, (ctx, item) =>
         ctx.atomic("job", (group) => group.queue(jobs).push(item)),
@@ -202,7 +204,9 @@ for (const name of ["{r}jobs", "{other}jobs"])
       await w.deploy(async (run) => {
         return [
           await run
-            .map("tasks", values, async (ctx, value) => void (await ctx.task("job", name, value)))
+            .map("tasks", values, async (ctx, value) => {
+              await ctx.task("job", name, value);
+            })
             .catch(failedKeys),
           await run
             .map("groups", values, (ctx, value) =>

@@ -1,7 +1,7 @@
 /** The text of messages for plain peers and Truba nodes (docs/reference/documents.md#peers). */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import {
   type Control,
   controlText,
@@ -77,9 +77,9 @@ const control: fc.Arbitrary<Control> = fc.oneof(
 );
 
 suite("link message encoding", () => {
-  test("a transaction round-trips through both the plain and the Truba decoder", () => {
+  test("a transaction round-trips through both the plain and the Truba decoder", async () => {
     const payload = fc.string({ unit: "grapheme" });
-    fc.assert(
+    await fc.assert(
       fc.property(source, count, payload, document, (from, id, text, name) => {
         const transaction = { source: from, id, payload: text };
         assert.deepEqual(decodePlain(transactionText(transaction)), {
@@ -93,8 +93,8 @@ suite("link message encoding", () => {
     );
   });
 
-  test("control messages round-trip, including names such as __proto__", () => {
-    fc.assert(
+  test("control messages round-trip, including names such as __proto__", async () => {
+    await fc.assert(
       fc.property(control, (given) => {
         // Generated objects have no prototype.
         const plain = structuredClone(given);
@@ -103,7 +103,7 @@ suite("link message encoding", () => {
     );
   });
 
-  test("the decoders report a problem instead of throwing on arbitrary input", () => {
+  test("the decoders report a problem instead of throwing on arbitrary input", async () => {
     const member = fc.constantFrom("Source", "Id", "Payload", "Document", "type", "documents");
     const junk = fc.letrec((tie) => ({
       value: fc.oneof(
@@ -113,7 +113,7 @@ suite("link message encoding", () => {
         fc.dictionary(member, tie("value"), { maxKeys: 4 }),
       ),
     }));
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.oneof(
           fc.string(),

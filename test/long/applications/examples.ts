@@ -188,7 +188,7 @@ async function nest(tarball: string): Promise<string> {
 async function mounts(tarball: string): Promise<string> {
   using project = new Project();
   await project.install(
-    `${tarball} koa@3 koa-mount@4 @koa/bodyparser@6 hono@4 @hono/node-server@1`,
+    `${tarball} koa@3 koa-mount@4 @koa/bodyparser@6 hono@5 @hono/node-server@2`,
   );
   const koa = `import Koa from "koa"; import mount from "koa-mount";
     import { bodyParser } from "@koa/bodyparser";

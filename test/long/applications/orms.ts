@@ -78,7 +78,7 @@ export const orms: Readonly<Record<string, Orm>> = {
     nest: "tx.transaction((inner) => work(inner))",
   },
   kysely: {
-    packages: "kysely@0.28",
+    packages: "kysely@0.29",
     setup: `import { CamelCasePlugin, Kysely, PostgresDialect, sql } from "kysely";
       import pg from "pg";
       const connect = (connectionString: string) => new Kysely<object>({
@@ -207,7 +207,7 @@ export async function checkOrm(orm: Orm, tarball: string): Promise<string> {
   using project = new Project();
   project.write("package.json", '{"type": "module"}\n');
   await project.install(
-    `--ignore-scripts --save-exact ${tarball} pg @types/pg @types/node@20 ${orm.packages}`,
+    `--ignore-scripts --save-exact ${tarball} pg @types/pg @types/node@26 ${orm.packages}`,
   );
   await orm.prepare?.(project);
   project.write("main.ts", programOf(orm, server.url));

@@ -29,11 +29,11 @@ function writeTour(project: Project): void {
 /** A bundle must not need the installed packages. */
 const alone = "&& rm -r node_modules && node";
 
-/** The packages to install, and the command. The newest versions that run on Node.js 20. */
+/** The packages to install, and the command. */
 export const tools = {
   tsx: ["tsx", "npx tsx main.ts"],
   jest: ["jest@30", "npx jest tour.test.js && npx jest job.test.js | grep 'sum 3 true'"],
-  vitest: ["vitest@4 jsdom@27", "npx vitest run --globals --environment jsdom tour.spec.mjs"],
+  vitest: ["vitest@5 jsdom@31", "npx vitest run --globals --environment jsdom tour.spec.mjs"],
   esbuild: [
     "esbuild",
     `npx esbuild main.mjs --bundle --platform=node --outfile=out.cjs ${alone} out.cjs`,
@@ -43,7 +43,7 @@ export const tools = {
     `npx esbuild main.mjs --bundle --platform=node --format=esm --outfile=out.mjs ${alone} out.mjs without-listen`,
   ],
   rollup: [
-    "rollup@4 @rollup/plugin-node-resolve @rollup/plugin-commonjs",
+    "rollup@5 @rollup/plugin-node-resolve @rollup/plugin-commonjs",
     `npx rollup main.mjs -p node-resolve -p commonjs --format cjs --dir out ${alone} out/main.js`,
   ],
   webpack: [
@@ -86,16 +86,9 @@ export async function checkPnpm(): Promise<string> {
   return (await outside.run("npx pnpm --version")).trim();
 }
 
-/** The command that installs this version of Node.js, and its program. */
-const node = (version: number | string) =>
-  [`micromamba create -y -q -p ./node -c conda-forge nodejs=${version}`, "node/bin/node"] as const;
-
 /** The command that installs it, and the command that runs a file. */
 export const runtimes = {
-  node20: node(20),
-  node22: node(22),
-  node24: node(24),
-  node26: node(26),
+  node26: ["micromamba create -y -q -p ./node -c conda-forge nodejs=26", "node/bin/node"],
   "bun1.3": ["npm install --no-audit bun@1.3", "node_modules/.bin/bun"],
   bun: ["npm install --no-audit bun", "node_modules/.bin/bun"],
   "deno2.8": ["npm install --no-audit deno@2.8", "node_modules/.bin/deno run -A"],

@@ -131,7 +131,9 @@ export class ClusterLoad implements AsyncDisposable {
       worker.finished().catch((error: unknown) => this.#failures.push(error));
     }
     const client: RecordClient = {
-      set: async (key, value) => void (await db.records().set(key, value)),
+      set: async (key, value) => {
+        await db.records().set(key, value);
+      },
       get: async (key) => Buffer.from((await db.records().get(key))?.value ?? "nil").toString(),
       [Symbol.dispose]() {},
     };
@@ -249,7 +251,7 @@ export async function openLines(
   return {
     async ask(line) {
       socket.write(`${line}\n`);
-      return must((await lines.next()).value as string | undefined, "the node answers");
+      return must((await lines.next()).value, "the node answers");
     },
     [Symbol.dispose]: () => void socket.destroy(),
   };

@@ -34,14 +34,16 @@ export function apt(packages: string): string {
   return `apt-get install --no-install-recommends ${packages}`;
 }
 
+const micromamba = "conda install -c conda-forge micromamba";
+
 const wineVariables = `export WINEPREFIX="$SITE/wine" WINEDEBUG=-all WINEDLLOVERRIDES=mscoree,mshtml=`;
 
 const windows: Platform = {
-  tools: { wine: apt("wine wine64"), micromamba: "conda install -c conda-forge micromamba" },
+  tools: { wine: apt("wine wine64"), micromamba },
   system: "win32 x64",
   volume: "My Données",
   setUp: `
-    micromamba create -y -p "$SITE/node" --platform win-64 -c conda-forge --no-deps nodejs=22
+    micromamba create -y -p "$SITE/node" --platform win-64 -c conda-forge --no-deps nodejs=26
     ${wineVariables}
     mkdir wine
     { wineserver -p && wine winecfg -v win10; } >wine.log 2>&1 || { cat wine.log; exit 1; }`,
@@ -54,12 +56,13 @@ const windows: Platform = {
 };
 
 const arm: Platform = {
-  tools: { "qemu-aarch64": apt("qemu-user"), mmdebstrap: apt("mmdebstrap") },
+  tools: { "qemu-aarch64": apt("qemu-user"), mmdebstrap: apt("mmdebstrap"), micromamba },
   system: "linux arm64",
   setUp: `
-    mmdebstrap --variant=extract --arch=arm64 --include=nodejs trixie root
+    micromamba create -y -p "$SITE/node" --platform linux-aarch64 -c conda-forge nodejs=26
+    mmdebstrap --variant=extract --arch=arm64 --include=libc6 trixie root
     test -e root/lib || ln -s usr/lib root/lib`,
-  node: `exec ${asUser(ownerId)} qemu-aarch64 -cpu cortex-a72 -L "$SITE/root" "$SITE/root/usr/bin/node"`,
+  node: `exec ${asUser(ownerId)} qemu-aarch64 -cpu cortex-a72 -L "$SITE/root" "$SITE/node/bin/node"`,
 };
 
 /** Only $VOLUME is writable. Each process has its own network, and is process 1. */

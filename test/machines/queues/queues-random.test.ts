@@ -238,7 +238,11 @@ async function checkRandomHistory(
     if (draws.oneIn(15)) {
       const moment = { ...other.moment };
       const { length } = behind;
-      runs.push(await other.checkpoint(() => void (draws.oneIn(2) && step())));
+      runs.push(
+        await other.checkpoint(() => {
+          if (draws.oneIn(2)) step();
+        }),
+      );
       atCheckpoint = moment;
       behind = behind.slice(length);
     } else if (draws.oneIn(12)) restart();

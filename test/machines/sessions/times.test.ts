@@ -4,7 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { must } from "../../../src/base/assert.ts";
 import { limits } from "../../../src/base/limits.ts";
 import type { Moment } from "../../../src/machines/machine.ts";
@@ -24,8 +24,8 @@ const moments = fc.record({
 });
 
 suite("due times of sessions (P4: never early)", () => {
-  test("S5: an explicit delay is rounded up to a whole second, and 0 is due immediately", () => {
-    fc.assert(
+  test("S5: an explicit delay is rounded up to a whole second, and 0 is due immediately", async () => {
+    await fc.assert(
       fc.property(moments, fc.integer({ min: 0, max: longest }), (moment: Moment, afterMs) => {
         const at = dueAfter(moment, afterMs);
         assert.ok(at >= moment.timestamp + afterMs);
@@ -36,13 +36,13 @@ suite("due times of sessions (P4: never early)", () => {
     );
   });
 
-  test("S5: a kind's delay lies between delayMs and delayMs plus spreadMs", () => {
+  test("S5: a kind's delay lies between delayMs and delayMs plus spreadMs", async () => {
     const settings = fc.record({
       delayMs: fc.integer({ min: 0, max: longest }),
       spreadMs: fc.oneof(fc.integer({ min: 0, max: 10 }), fc.integer({ min: 0, max: longest })),
     });
     const session = fc.integer({ min: 1, max: Number.MAX_SAFE_INTEGER });
-    fc.assert(
+    await fc.assert(
       fc.property(moments, settings, session, (moment: Moment, { delayMs, spreadMs }, number) => {
         const delay = kindDelayMs(
           { ...kind("mail", { delayMs, spreadMs }), ...closed },

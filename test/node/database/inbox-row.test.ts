@@ -1,7 +1,7 @@
 /** Converts pushes to inbox rows and back. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { SeededRandom } from "../../../src/base/seeded-random.ts";
 import type { InboxPush } from "../../../src/log/database/inbox.ts";
 import { type Operation, OperationWriter } from "../../../src/machines/operation.ts";
@@ -84,8 +84,10 @@ function sameOperation(asked: AnyRequest): void {
 }
 
 suite("inbox rows", () => {
-  test("an inbox row encodes to the same operation as its original request", () => {
-    fc.assert(fc.property(requests, sameOperation), { numRuns: byRound({ short: 50, long: 300 }) });
+  test("an inbox row encodes to the same operation as its original request", async () => {
+    await fc.assert(fc.property(requests, sameOperation), {
+      numRuns: byRound({ short: 50, long: 300 }),
+    });
   });
 
   test("a malformed inbox row is rejected with a reason, and the other rows are claimed", () => {
@@ -99,7 +101,7 @@ suite("inbox rows", () => {
     }
   });
 
-  test("an inbox row with arbitrary options is rejected or encoded, and never throws", () => {
+  test("an inbox row with arbitrary options is rejected or encoded, and never throws", async () => {
     const names = [
       ...Object.keys(options),
       "atMs",
@@ -126,6 +128,8 @@ suite("inbox rows", () => {
       const { claims, invalid } = claimed([{ ...plain, ...each }]);
       assert.equal(claims.length + invalid.length, 1);
     };
-    fc.assert(fc.property(part, isHandled), { numRuns: byRound({ short: 200, long: 2_000 }) });
+    await fc.assert(fc.property(part, isHandled), {
+      numRuns: byRound({ short: 200, long: 2_000 }),
+    });
   });
 });

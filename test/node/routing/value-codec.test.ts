@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { OperationReader, OperationWriter } from "../../../src/machines/operation.ts";
 import { isLaterId, nextId } from "../../../src/node/routing/forward-link.ts";
 import { readValue, writeValue } from "../../../src/node/routing/value-codec.ts";
@@ -34,11 +34,11 @@ const { value: anyValue } = fc.letrec((tie) => ({
 }));
 
 describe("the value codec between a gateway and a host", () => {
-  it("the value codec round-trips every plain value", () => {
+  it("the value codec round-trips every plain value", async () => {
     const property = fc.property(anyValue, (value) =>
       assert.deepEqual(decode(encode(value)), value),
     );
-    fc.assert(property, { seed: 25, numRuns: byRound({ short: 50, long: 300 }) });
+    await fc.assert(property, { seed: 25, numRuns: byRound({ short: 50, long: 300 }) });
   });
 
   it("the value codec has a fixed byte layout", () => {

@@ -99,7 +99,9 @@ suite("the manual's recipe for a purged queue", { skip: notBuilt }, () => {
     await emails.create();
     await emails.push('"plain"');
     const orders = db.workflows("order");
-    orders.work(async (ctx) => void (await ctx.task("mail", "emails", { to: "ann" })));
+    orders.work(async (ctx) => {
+      await ctx.task("mail", "emails", { to: "ann" });
+    });
     const { id } = await orders.start();
     await eventually(async () => (await emails.count()).waiting === 2);
     await emails.delete();

@@ -106,8 +106,14 @@ async function fillHooks(db: Truba): Promise<void> {
   const alerts = db.queue("alerts");
   await alerts.create();
   let hooksCount = 0;
-  const worker = alerts.work({ onDead: () => void hooksCount++, onError() {} }, (task) =>
-    task.nack({ dead: true }),
+  const worker = alerts.work(
+    {
+      onDead: () => {
+        hooksCount++;
+      },
+      onError() {},
+    },
+    (task) => task.nack({ dead: true }),
   );
   await alerts.push("reported");
   await eventually(() => hooksCount === 1);

@@ -233,7 +233,7 @@ suite("export and import", { skip: notBuilt, concurrency: 2 }, () => {
     await db.records().set("record", "record".repeat(200));
     for (let count = 0; count < 20; count++) await db.records().set(`${count}`, "v".repeat(1e6));
     // A backup writes the checkpoint that turns the first segment into a value file.
-    for await (const chunk of db.backup()) void chunk;
+    for await (const _ of db.backup());
     await eventually(() => valueFile() !== undefined);
     await db.close();
     const path = join(wal, must(valueFile()));

@@ -27,7 +27,7 @@ async function fill(parent: string): Promise<string> {
   for (const key of keys) await db.records().set(key, "v".repeat(1_000));
   await db.records().set("tiny", "kept");
   // A backup writes the checkpoints.
-  for await (const chunk of db.backup()) void chunk;
+  for await (const _ of db.backup());
   return data;
 }
 

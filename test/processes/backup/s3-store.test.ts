@@ -52,7 +52,7 @@ suite("SeaweedFS", { skip: noS3 }, () => {
 
   test("the server refuses bytes that changed on the way", async (t) => {
     const proxy = createServer((client) => {
-      client.on("data", (chunk) => {
+      client.on("data", (chunk: Buffer) => {
         if (chunk.includes("intact")) chunk.write("broken", chunk.indexOf("intact"));
       });
       pipeline(client, dial(), client, () => {});

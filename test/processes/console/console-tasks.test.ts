@@ -234,7 +234,9 @@ suite("finding and explaining work in the console", { skip: notBuilt || noChromi
     const ended = new AbortController();
     await using _worker = runs.work({ ...quiet, concurrency: 3 }, async (ctx, input) => {
       if (input === "stuck")
-        await ctx.step("call the bank", async () => void (await once(ended.signal, "abort")));
+        await ctx.step("call the bank", async () => {
+          await once(ended.signal, "abort");
+        });
       else if (input === "failed")
         throw new FatalError("no address", { cause: new RangeError(markup) });
       else

@@ -208,7 +208,7 @@ suite("programs with an archive", { skip: notBuilt }, () => {
     for (let pushed = 0; pushed < count; pushed++) await db.queue("default").push(large);
     await db.archived();
     // A backup writes the checkpoint that turns the first segment into a value file.
-    for await (const chunk of db.backup()) void chunk;
+    for await (const _ of db.backup());
     await eventually(() => valueFile() !== undefined);
     await db.close();
     await using unarchived = await place.open({ archive: undefined });

@@ -87,7 +87,9 @@ suiteWithShim("the host of an embedded database", (shim) => {
       const { text } = highestClaim(folder.path);
       const hasBeaten = (): boolean => highestClaim(folder.path).text !== text;
       let checks = 0;
-      owned.upkeep.add(async () => void checks++);
+      owned.upkeep.add(async () => {
+        checks++;
+      });
       {
         // To the owner, a frozen file system looks the same.
         using other = new TemporaryDirectory();

@@ -12,7 +12,7 @@ import { TemporaryDirectory } from "../../support/resources.ts";
 // @inputs examples/order.ts
 
 const example = join(repository, "examples/order.ts");
-const command = ["--import", import.meta.resolve("tsx"), example];
+const command = [example];
 
 async function printed(cwd: string, ...words: string[]): Promise<string[]> {
   const options = { cwd, timeout: 300_000 };

@@ -30,11 +30,9 @@ interface Kill {
 
 /** Runs the example, and kills it unless it exits first. Returns whether it finished. */
 async function run(directory: string, kill: Kill | undefined): Promise<boolean> {
-  const child = spawn(
-    process.execPath,
-    ["--import", "tsx", example, directory, String(ordersCount)],
-    { stdio: ["ignore", "pipe", "pipe"] },
-  );
+  const child = spawn(process.execPath, [example, directory, String(ordersCount)], {
+    stdio: ["ignore", "pipe", "pipe"],
+  });
   let output = "";
   for (const stream of [child.stdout, child.stderr])
     stream.setEncoding("utf8").on("data", (text: string) => (output += text));

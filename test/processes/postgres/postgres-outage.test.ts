@@ -69,7 +69,9 @@ async function workThroughOutage(way: Way): Promise<void> {
 
 suite("P4: an outage of PostgreSQL", { skip: noPostgres, concurrency: true }, () => {
   test("work that ends during it or after it runs once, in the process, over RESP and over HTTP", () =>
-    withLimits(briefLimits, async () => void (await Promise.all(ways.map(workThroughOutage)))));
+    withLimits(briefLimits, async () => {
+      await Promise.all(ways.map(workThroughOutage));
+    }));
 
   test("an instance that alone is cut off aborts its work when the lease or silence ends", async () => {
     await using server = await PostgresServer.create();

@@ -110,7 +110,9 @@ suite(
         await using first = startWorker(server.address, { detached: true }, shutdown);
         assert.ok(await first.says(/start/), first.text);
         let repeatsCount = 0;
-        jobs.work({ detached: true }, () => void repeatsCount++);
+        jobs.work({ detached: true }, () => {
+          repeatsCount++;
+        });
         await cause(first, server);
         await until(
           async () => repeatsCount > 0 || (await jobs.count()).dead === 1,

@@ -98,7 +98,7 @@ suite("protocol detection", () => {
     assert.equal(protocolOf(latin1(`PING ${filler}${filler}${filler}\r\n`)), "line");
   });
 
-  test("the detected protocol does not depend on how the bytes are split", () => {
+  test("the detected protocol does not depend on how the bytes are split", async () => {
     const start = fc.constantFrom(
       "",
       "PING",
@@ -110,7 +110,7 @@ suite("protocol detection", () => {
       "\r",
       "*",
     );
-    fc.assert(
+    await fc.assert(
       fc.property(start, fc.uint8Array({ maxLength: 1_100 }), (text, rest) => {
         const bytes = Buffer.concat([latin1(text), rest]);
         const whole = protocolOf(bytes);

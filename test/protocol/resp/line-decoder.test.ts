@@ -37,8 +37,8 @@ suite("the line decoder", () => {
     ]);
   });
 
-  test("any input is split at each LF, regardless of chunk boundaries", () => {
-    fc.assert(
+  test("any input is split at each LF, regardless of chunk boundaries", async () => {
+    await fc.assert(
       fc.property(fc.oneof(fc.uint8Array(), nearlyLines), anyCuts, (bytes, cuts) => {
         const expected = Buffer.from(bytes)
           .toString("latin1")
@@ -89,7 +89,7 @@ suite("the line decoder", () => {
     assert.equal(decoder.workBytes, 0);
     assert.equal(decoder.heldBytes, 0);
     for (const size of [1, 1_000, 65_536]) {
-      const before = decoder.workBytes;
+      const before: number = decoder.workBytes;
       decodeAll(decoder, cutEvery(line, size));
       assert.ok(decoder.workBytes - before < 3 * line.length);
       assert.equal(decoder.heldBytes, 0);
@@ -156,8 +156,8 @@ suite("line protocol requests", () => {
     assert.equal(request.hasRest, false);
   });
 
-  test("the parts of any parsed line are in order and within its bounds", () => {
-    fc.assert(
+  test("the parts of any parsed line are in order and within its bounds", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array(), (bytes) => {
         const request = new LineRequest();
         if (request.split(Buffer.from(bytes), 0, bytes.length) !== "request") return;

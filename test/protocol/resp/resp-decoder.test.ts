@@ -120,8 +120,8 @@ suite("RESP requests", () => {
     assert.deepEqual(decodeAll(decoder, [bytes]), [{ command: most }]);
   });
 
-  test("any commands decode the same, wherever the stream is split", () => {
-    fc.assert(
+  test("any commands decode the same, wherever the stream is split", async () => {
+    await fc.assert(
       fc.property(anyCommands, anyCuts, (commands, cuts) => {
         const bytes = Buffer.concat(commands.map((command) => encodeRequest(command)));
         const expected = commands.map((command) => ({
@@ -134,8 +134,8 @@ suite("RESP requests", () => {
     );
   });
 
-  test("decoding arbitrary bytes terminates and does not depend on chunk boundaries", () => {
-    fc.assert(
+  test("decoding arbitrary bytes terminates and does not depend on chunk boundaries", async () => {
+    await fc.assert(
       fc.property(fc.oneof(anyBytes, nearlyResp), anyCuts, (bytes, cuts) => {
         const whole = decodeAll(new RespDecoder(), [bytes]);
         assert.deepEqual(decodeAll(new RespDecoder(), cutAt(bytes, cuts)), whole);

@@ -140,8 +140,8 @@ suite("RESP replies", () => {
     assert.ok(process.memoryUsage().heapUsed - before < 100_000_000);
   });
 
-  test("any sequence of replies decodes the same, wherever it is split", () => {
-    fc.assert(
+  test("any sequence of replies decodes the same, wherever it is split", async () => {
+    await fc.assert(
       fc.property(fc.array(fc.constantFrom(...replies)), anyCuts, (sequence, cuts) => {
         const stream = latin1(sequence.map(([text]) => text).join(""));
         const expected = { replies: sequence.map(([, value]) => value), errorText: "" };
@@ -152,7 +152,7 @@ suite("RESP replies", () => {
     );
   });
 
-  test("decoding arbitrary bytes as replies terminates and does not depend on chunk boundaries", () => {
+  test("decoding arbitrary bytes as replies terminates and does not depend on chunk boundaries", async () => {
     const piece = fc.oneof(
       fc.constantFrom(..."+-:$*_#,(!=%~>|".split("")),
       fc.constantFrom(
@@ -172,7 +172,7 @@ suite("RESP replies", () => {
       fc.string({ maxLength: 3 }),
     );
     const nearly = fc.array(piece, { maxLength: 30 }).map((pieces) => Buffer.from(pieces.join("")));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.oneof(fc.uint8Array({ maxLength: 100 }), nearly), anyCuts, (stream, cuts) => {
         const whole = decodeAll([stream]);
         assert.deepEqual(decodeAll(cutAt(stream, cuts)), whole);

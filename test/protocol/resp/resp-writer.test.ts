@@ -128,8 +128,8 @@ suite("writing RESP replies", () => {
     assert.throws(() => new RespWriter().integer(2 ** 53), { name: "AssertionError" });
   });
 
-  test("any slice of a buffer round-trips as a bulk string", () => {
-    fc.assert(
+  test("any slice of a buffer round-trips as a bulk string", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array(), fc.nat(20), (bytes, before) => {
         const source = Buffer.concat([Buffer.alloc(before, "x"), bytes, Buffer.from("y")]);
         const end = before + bytes.length;
@@ -138,8 +138,8 @@ suite("writing RESP replies", () => {
     );
   });
 
-  test("any text, double and integer round-trip in a map", () => {
-    fc.assert(
+  test("any text, double and integer round-trip in a map", async () => {
+    await fc.assert(
       fc.property(
         fc.string({ unit: "grapheme" }),
         fc.double(),
@@ -213,9 +213,9 @@ suite("encoding RESP requests", () => {
     );
   });
 
-  test("any command round-trips through the encoder and the decoder", () => {
+  test("any command round-trips through the encoder and the decoder", async () => {
     const argument = fc.oneof(fc.string({ unit: "binary" }), fc.uint8Array());
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(argument, { minLength: 1 }), (command) => {
         const expected = command.map((one) =>
           Buffer.from(typeof one === "string" ? Buffer.from(one) : one).toString("latin1"),

@@ -125,7 +125,7 @@ export class HttpWorld implements AsyncDisposable {
         ? {}
         : { payload: typeof payload === "string" ? payload : Buffer.from(payload) }),
     });
-    const type = String(answer.headers["content-type"] ?? "");
+    const type = answer.headers["content-type"] ?? "";
     const answered: Answered = {
       status: answer.statusCode,
       headers: answer.headers,

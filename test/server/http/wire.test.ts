@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { errorTable } from "../../../src/base/errors.ts";
 import type { RequestOf } from "../../../src/protocol/verbs/requests.ts";
 import { partitionVerbs, verbs } from "../../../src/protocol/verbs/verbs.ts";
@@ -37,8 +37,8 @@ suite("HTTP: schemas", () => {
 });
 
 suite("HTTP: converting values to and from JSON", () => {
-  test("bytes round-trip as base64", () => {
-    fc.assert(
+  test("bytes round-trip as base64", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 100 }), (bytes) => {
         const wire = toWire({ payload: bytes }) as { payload: string };
         const request = push(wire);
@@ -47,8 +47,8 @@ suite("HTTP: converting values to and from JSON", () => {
     );
   });
 
-  test("invalid base64 is rejected, never truncated", () => {
-    fc.assert(
+  test("invalid base64 is rejected, never truncated", async () => {
+    await fc.assert(
       fc.property(fc.string({ maxLength: 12 }), (text) => {
         const isBase64 = Buffer.from(text, "base64").toString("base64") === text;
         if (isBase64) push({ payload: text });
@@ -57,8 +57,8 @@ suite("HTTP: converting values to and from JSON", () => {
     );
   });
 
-  test("64-bit integers round-trip through JSON exactly", () => {
-    fc.assert(
+  test("64-bit integers round-trip through JSON exactly", async () => {
+    await fc.assert(
       fc.property(fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n }), (value) => {
         const request = push({ payload: "", priority: value.toString() });
         assert.equal(BigInt(request.priority ?? 0), value);

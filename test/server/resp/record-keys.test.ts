@@ -1,7 +1,7 @@
 /** Binary record keys over RESP, including restarts and keys that are nearly equal. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { limits } from "../../../src/base/limits.ts";
 import { keyOf } from "../../support/numbered.ts";
 import { TestServer, request } from "../test-server.ts";
@@ -19,7 +19,7 @@ suite("record keys", () => {
       .constantFrom(...lengths)
       .chain((length) => fc.string({ unit: bytes, minLength: length, maxLength: length }));
     await fc.assert(
-      fc.asyncProperty(fc.uniqueArray(key, { minLength: 1, maxLength: 20 }), async (keys) => {
+      fc.property(fc.uniqueArray(key, { minLength: 1, maxLength: 20 }), async (keys) => {
         await using server = await TestServer.start({ partitions: 3 });
         const wire = server.connect();
         const sets = keys.map((each, i) => request("SET", each, `value ${i}`)).join("");

@@ -1,7 +1,7 @@
 /** How the arguments of a RESP command are parsed into a verb's request. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { must } from "../../../src/base/assert.ts";
 import { TrubaError } from "../../../src/base/errors.ts";
 import { RespDecoder } from "../../../src/protocol/resp/resp-decoder.ts";
@@ -93,13 +93,13 @@ suite("parsing RESP arguments", () => {
   });
 
   // The grammars are tested in test/protocol/int64.test.ts and test/base/time/duration.test.ts.
-  test("priorities are parsed exactly over the 64-bit range", () => {
+  test("priorities are parsed exactly over the 64-bit range", async () => {
     assert.ok(Object.is(priority("-0"), 0));
     assert.equal(priority("0000000000000000000000007"), 7);
     assert.equal(priority("9007199254740993"), 9_007_199_254_740_993n);
     for (const bad of ["-", "1.0", "0x10", "1e3", " 1", "９", "9".repeat(1_000_000)])
       assert.throws(() => priority(bad), { code: "BADVALUE" });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n }), (value) => {
         const parsed = priority(String(value)) as number | bigint;
         assert.equal(BigInt(parsed), value);
@@ -135,7 +135,7 @@ suite("parsing RESP arguments", () => {
     });
   });
 
-  test("arbitrary arguments either parse into the verb's fields or fail with a TrubaError", () => {
+  test("arbitrary arguments either parse into the verb's fields or fail with a TrubaError", async () => {
     const word = fc.oneof(
       fc.string({ unit: "binary", maxLength: 6 }),
       fc.constantFrom(
@@ -145,7 +145,7 @@ suite("parsing RESP arguments", () => {
       ),
       fc.constantFrom("1", "0", "NONE", "waiting", "fifo", "-5", "0.5"),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.constantFrom(...tableVerbs),
         fc.array(word, { maxLength: 8 }),

@@ -19,7 +19,10 @@ export class ImportPlan {
 
   /** Throws TrubaError BADVALUE if the item does not fit the earlier ones. */
   add(item: Item, number: number): void {
-    if (item.type === "skipped") return void this.skipped[item.reason]++;
+    if (item.type === "skipped") {
+      this.skipped[item.reason]++;
+      return;
+    }
     this.counts.add(item.type);
     if (item.type === "queue") define(this.queues, item.create.queue, item);
     if (item.type === "kind") define(this.kinds, item.create.kind, item);

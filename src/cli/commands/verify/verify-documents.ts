@@ -161,7 +161,7 @@ export class DocumentsVerification {
       return;
     }
     try {
-      for await (const piece of store.settled(store.order.first)) void piece;
+      for await (const _ of store.settled(store.order.first));
     } catch (error) {
       if (!(error instanceof TrubaError)) throw error;
       if (store.history.first > 1)

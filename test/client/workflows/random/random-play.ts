@@ -291,7 +291,9 @@ export class Play {
     );
     this.#worker = {
       process,
-      stop: async () => void (await Promise.all(workers.map((each) => each.stop()))),
+      stop: async () => {
+        await Promise.all(workers.map((each) => each.stop()));
+      },
     };
   }
 

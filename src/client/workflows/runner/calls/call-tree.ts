@@ -554,10 +554,7 @@ function counterOf({ type, name }: Pick<CallName, "type" | "name">): string {
 }
 
 function newStop(): Stop {
-  let end: Stop["end"] = ignore;
-  const ended = new Promise<Error | undefined>((resolve) => {
-    end = resolve;
-  });
+  const { promise: ended, resolve: end } = Promise.withResolvers<Error | undefined>();
   return { ended, end, places: [] };
 }
 

@@ -74,7 +74,10 @@ export class ChildUndos {
     // The child's end has the traits of its error, or says what else it has left.
     do await turns.flush();
     while (turns.hasUnfetched);
-    if (shown === undefined) return void (await history.add(call, { event: "done" }));
+    if (shown === undefined) {
+      await history.add(call, { event: "done" });
+      return;
+    }
     const end = turns.ends.get(id);
     const used = end?.type === "failed" ? end : undefined;
     const failure = { event: "error", error: used ? childError(used) : shown } as const;
