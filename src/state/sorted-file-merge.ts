@@ -200,12 +200,12 @@ async function firstOrder(reader: SortedFileReader): Promise<number> {
   return Infinity;
 }
 
+/** A loop, because Deno 2.9 checks the ranges of `buffer.compare` against the wrong buffer. */
 function compareKeys(a: SortedFileReader, b: SortedFileReader): number {
-  return a.buffer.compare(
-    b.buffer,
-    b.keyStart,
-    b.keyStart + b.keyBytes,
-    a.keyStart,
-    a.keyStart + a.keyBytes,
-  );
+  const bytes = Math.min(a.keyBytes, b.keyBytes);
+  for (let at = 0; at < bytes; at++) {
+    const difference = must(a.buffer[a.keyStart + at]) - must(b.buffer[b.keyStart + at]);
+    if (difference !== 0) return difference;
+  }
+  return a.keyBytes - b.keyBytes;
 }

@@ -190,13 +190,8 @@ export class SortedFileWriter {
   #checkOrder(order: number, source: Buffer, keyStart: number, keyBytes: number): void {
     assert(order >= this.#lastOrder, "rows must be sorted by table and order hash");
     if (order === this.#lastOrder) {
-      const compared = source.compare(
-        this.#lastKey,
-        0,
-        this.#lastKeyBytes,
-        keyStart,
-        keyStart + keyBytes,
-      );
+      const key = source.subarray(keyStart, keyStart + keyBytes);
+      const compared = key.compare(this.#lastKey.subarray(0, this.#lastKeyBytes));
       assert(compared > 0, "rows with equal order hashes must have strictly ascending keys");
     }
     this.#lastOrder = order;
