@@ -17,8 +17,9 @@ export async function nestBullMq(tarball: string): Promise<string> {
   if (noNamespaces) await runAndRestart(project, "");
   else await runIsolated(project);
   await checkConsole(project);
-  // Many Nest projects still have the resolution that ignores `exports`.
-  await project.run("npx tsc --noEmit --module commonjs --moduleResolution node");
+  // Many Nest projects still have the resolution that ignores `exports`. TypeScript 7 lacks it.
+  const older = "--module commonjs --moduleResolution node";
+  await project.run(`npx --yes --package typescript@5 tsc --noEmit ${older}`);
   return `a retry, a failure, SIGTERM during a job, a restart and the console; ${noNamespaces || "no connection"}`;
 }
 
