@@ -30,7 +30,7 @@ const table = {
     needs: [peerPackages, redis, postgres, nats, compiler, disk(5)],
     comparesBuilds: true,
   },
-  host: { minutes: 8, needs: [postgres, compiler, disk(2)], comparesBuilds: true },
+  host: { minutes: 7, needs: [postgres, compiler, disk(2)], comparesBuilds: true },
   payloads: { minutes: 24, needs: [redis, redisBenchmark, disk(10)] },
   "three-nodes": { minutes: 4, needs: [etcd, disk(2)], comparesBuilds: true },
   scale: { minutes: 6, needs: [redisBenchmark, disk(5)] },
