@@ -86,7 +86,10 @@ suite("the runner", () => {
     test(`runs the remaining files in a new process if the first ${what}`, async () => {
       const ends = `test("ends", () => ${body});`;
       const { failures, hasPassed } = await runFiles({ a: passes, b: ends, c: passes });
-      assert.match(String(failures["b"]), /the process .* before this file ended/);
+      assert.match(
+        String(failures["b"]),
+        /the process (exited|killed by) .*before this file ended/,
+      );
       assert.deepEqual([failures["a"], failures["c"], hasPassed], [[], [], false]);
     });
 

@@ -34,9 +34,6 @@ export default async function* report(events) {
     } else {
       const { error } = data.details;
       const kind = "failureType" in error ? error.failureType : undefined;
-      // When the event loop runs empty, Node cancels the running test and all later ones. The
-      // runner starts the later files again.
-      if (isEnd && kind === "cancelledByParent") return;
       if (kind !== "subtestsFailed")
         yield line({ type: "fail", title, error: describe(error.cause ?? error) });
     }

@@ -9,6 +9,13 @@ import { setImmediate as nextTurn } from "node:timers/promises";
  */
 export function runInSequence(files: readonly string[], load: (file: string) => unknown): void {
   let usedMs = 0;
+  let running: string | undefined;
+  // `node:test` would wait for ever. The runner starts the later files again.
+  process.prependListener("beforeExit", () => {
+    if (running === undefined) return;
+    console.error(`A test of test/${running} waits, but nothing keeps the process alive.`);
+    process.exit(1);
+  });
   const loading = loadAll();
   // Loading a file blocks the event loop, and would disturb tests that run in real time. This test
   // comes first, and so holds the others back.
@@ -21,7 +28,10 @@ export function runInSequence(files: readonly string[], load: (file: string) => 
     await nextTurn();
     for (const file of files) {
       // Lets the report of the previous file out, so that a crash is not blamed on that file.
-      test(`start of test/${file}`, () => nextTurn());
+      test(`start of test/${file}`, () => {
+        running = file;
+        return nextTurn();
+      });
       let failure: unknown;
       try {
         await load(file);
@@ -32,6 +42,7 @@ export function runInSequence(files: readonly string[], load: (file: string) => 
         process.exitCode = 1;
       }
       test(`end of test/${file}`, (t) => {
+        running = undefined;
         const beforeMs = usedMs;
         usedMs = cpuMs();
         t.diagnostic(`${Math.round(usedMs - beforeMs)} ms of CPU`);
