@@ -25,7 +25,7 @@ const checksumLength = 16;
 const landmarksMaxCount = 64;
 const finalPollMs = 100;
 /** The memory of a known id, with its place and checksum. */
-const entryBytes = 400;
+const entryBytes = 320;
 
 type HistoryPlace = Pick<PlacedTransaction, "source" | "id" | "position">;
 
