@@ -106,7 +106,10 @@ export class NumberedWrites {
     const call = write(number)
       .then(
         () => targets.forEach((target) => this.#resolvedAt(target).push(number)),
-        (error: { code: string }) => void this.rejections.push(`${name}: ${error.code}`),
+        ({ code, message }: { code: string; message: string }) => {
+          const cause = message.includes("a retry on another node") ? " after a failover" : "";
+          this.rejections.push(`${name}: ${code}${cause}`);
+        },
       )
       .finally(() => this.#calls.delete(call));
     this.#calls.add(call);

@@ -58,11 +58,17 @@ async function restart(server: ServerProcess, count: number, progress: () => Pro
   }
 }
 
-/** Only a patch without an id may reject: its lost response cannot be retried. */
-async function check(writes: NumberedWrites, t: { diagnostic(text: string): void }) {
+/** A patch without an id may reject: its lost response cannot be retried. */
+async function check(
+  writes: NumberedWrites,
+  t: { diagnostic(text: string): void },
+  alsoAllowed?: string,
+) {
   await writes.assertOrdered();
   assert.deepEqual(
-    writes.rejections.filter((rejection) => rejection !== "patch: UNKNOWNOUTCOME"),
+    writes.rejections.filter(
+      (rejection) => rejection !== "patch: UNKNOWNOUTCOME" && rejection !== alsoAllowed,
+    ),
     [],
   );
   t.diagnostic(`${writes.callsCount} calls, ${writes.rejections.length} with an unknown outcome`);
@@ -139,7 +145,8 @@ suite("P11: nothing is lost, doubled or out of order", { skip: notBuilt }, () =>
       },
     );
     await eventually(async () => (await db.document("list").status()).agreement === "converged");
-    await check(writes, t);
+    // Another member knows the id of a change only after the change has reached it.
+    await check(writes, t, "patch with an id: UNKNOWNOUTCOME after a failover");
   });
 
   test("through a crash of PostgreSQL", { skip: noPostgres }, async (t) => {
