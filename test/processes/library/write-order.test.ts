@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { limits } from "../../../src/base/limits.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { SeededRandom } from "../../../src/base/seeded-random.ts";
 import { withTruba } from "../../../src/bullmq.ts";
@@ -133,20 +134,26 @@ suite("P11: nothing is lost, doubled or out of order", { skip: notBuilt }, () =>
   test("through a stop of each member of a cluster", async (t) => {
     await using cluster = await ProcessCluster.start();
     await using db = await connect(cluster.node(0).address);
+    let wasStarved = false;
     const writes = await new NumberedWrites(db).prepare();
     await underLoad(
       seedOfRound(t),
       (draw) => writes.call(draw),
       async (progress) => {
         for (const node of cluster.nodes) {
-          await restart(node, 1, progress);
+          const startMs = performance.now();
+          await node.end("SIGTERM");
+          wasStarved ||= performance.now() - startMs > 2 * limits.stopLingerMs;
+          await node.start();
+          await progress();
           await cluster.whole();
         }
       },
     );
     await eventually(async () => (await db.document("list").status()).agreement === "converged");
-    // Another member knows the id of a change only after the change has reached it.
-    await check(writes, t, "patch with an id: UNKNOWNOUTCOME after a failover");
+    // A client has `stopLingerMs` to move. If it misses that, no other member can resend its change.
+    const lost = "patch with an id: UNKNOWNOUTCOME after a failover";
+    await check(writes, t, wasStarved ? lost : undefined);
   });
 
   test("through a crash of PostgreSQL", { skip: noPostgres }, async (t) => {
