@@ -18,6 +18,7 @@ import { readText } from "../../base/files/user-text.ts";
 import { limits } from "../../base/limits.ts";
 import { shown } from "../../base/shown-value.ts";
 import type { ConfigurationProblem } from "./configuration-problem.ts";
+import { hiddenBlanks } from "./hidden-blanks.ts";
 import type { Variables } from "./variables.ts";
 
 /** Reads configuration files. Tests substitute their own implementation. */
@@ -73,6 +74,8 @@ export interface FileSetting {
 interface FileContent {
   readonly settings: readonly FileSetting[];
   readonly problems: readonly ConfigurationProblem[];
+  /** See {@link hiddenBlanks}. */
+  readonly blanks?: readonly ConfigurationProblem[];
 }
 
 /** Reads the file; never throws. A missing file is a problem only if it is `required`. */
@@ -103,7 +106,7 @@ export function readConfigurationFile(
   const text = reading.text.replaceAll(/\r\n?/g, "\n");
   if (isNestedTooDeeply(text))
     return failed("is nested too deeply; it must consist of NAME: VALUE lines");
-  return parseSettings(path, text, variables);
+  return { ...parseSettings(path, text, variables), blanks: hiddenBlanks(path, text) };
 }
 
 /**

@@ -121,7 +121,9 @@ export function loadConfiguration(given: ConfigurationSources): LoadedConfigurat
   const configuredFile = flags.get("config") ?? given.environment[environmentNameOf("config")];
   const variables = new Variables(given.environment);
   const files = new NamedFiles(given.files, layers.problems, variables);
-  const sections = readSections(readFile(layers, given.files, configuredFile, variables), files);
+  const file = readFile(layers, given.files, configuredFile, variables);
+  const sections = readSections(file.sections, files);
+  explainBy(file.blanks ?? [], layers);
   readEnvironment(layers, given.environment, variables.used);
   checkLogFlag(layers, flags.get("log"));
   for (const [name, text] of flags) layers.set(name, text, `--${keyOf(name)}`);
@@ -194,11 +196,12 @@ function readFile(
   files: ConfigurationFiles,
   configured: string | undefined,
   variables: Variables,
-): readonly FileSetting[] {
+): { sections: readonly FileSetting[]; blanks?: readonly ConfigurationProblem[] | undefined } {
   // The option's own check reports an invalid path.
-  if (configured !== undefined && options.config.parse(configured) === undefined) return [];
+  if (configured !== undefined && options.config.parse(configured) === undefined)
+    return { sections: [] };
   const path = configured ?? defaultFile;
-  const { settings, problems } = readConfigurationFile(files, path, {
+  const { settings, problems, blanks } = readConfigurationFile(files, path, {
     required: configured !== undefined,
     variables,
   });
@@ -210,7 +213,15 @@ function readFile(
     else if (setting.key === documentSection) reader.readDocuments(setting);
     else reader.read(setting);
   }
-  return sections;
+  return { sections, blanks };
+}
+
+/** A hidden blank explains the problems of its own line, and may explain those of others. */
+function explainBy(blanks: readonly ConfigurationProblem[], { problems }: Layers): void {
+  if (problems.length === 0) return;
+  const lines = new Set(blanks.map(({ source }) => source));
+  const others = problems.splice(0).filter(({ source }) => !lines.has(source));
+  for (const problem of [...blanks, ...others]) problems.push(problem);
 }
 
 const documentSection = "documents";

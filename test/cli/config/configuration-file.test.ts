@@ -16,6 +16,25 @@ suite("the configuration file", () => {
     for (const file of ["", "# nothing\n", "---\n", "{}"]) assert.deepEqual(problems({ file }), []);
   });
 
+  for (const [place, file, source] of [
+    ["after the only colon", "partitions:\u00a02", "1: has a no-break space (U+00A0) in column 12"],
+    ["after a later colon", "name: a\npartitions:\u00a02", "2: has a no-break space"],
+    ["as indentation", "sessions:\n\u00a0\u00a0job:", "2: has a no-break space"],
+    ["on an empty line", "name: a\n\u202f\npartitions: 2", "2: has a no-break space (U+202F)"],
+    ["before a comment", "name: a\u00a0# first", "1: has a no-break space"],
+    ["of another script", "name: a\npartitions:\u30002", "2: has a special space (U+3000)"],
+    ["that is a tab", "sessions:\n\tjob:\n\t\tnumber: 1", "2: is indented with a tab"],
+  ])
+    test(`a hidden blank ${place} is named as the cause`, () => {
+      assert.ok(problems({ file })[0].startsWith(`truba.yaml:${source}`), problems({ file })[0]);
+    });
+
+  test("a tab or a no-break space is no problem where YAML allows it", () => {
+    const file = "partitions:\t2\u00a0\n\t\n# a\u00a0comment\ndata: my\u00a0data\n";
+    assert.deepEqual(problems({ file }), []);
+    assert.equal(problems({ file: "# a\u00a0b\ndata: my\u00a0data\npartitions: 0" }).length, 1);
+  });
+
   for (const [title, file, expected] of [
     ["an empty value", "name: a\npartitions:\n", /^truba\.yaml:2: partitions is empty/],
     ["a null value", "partitions: ~\n", /^truba\.yaml:1: partitions is empty/],
