@@ -10,6 +10,8 @@ import { int64Pattern } from "./wire.ts";
 export interface JsonSchema {
   /** A list for durations, which may be a number or a string. */
   readonly type?: string | readonly string[];
+  /** Without it, generated clients use 32 bits for an integer. */
+  readonly format?: "int64";
   readonly description?: string;
   readonly properties?: Readonly<Record<string, JsonSchema>>;
   readonly required?: readonly string[];
@@ -32,11 +34,12 @@ export interface JsonSchema {
 /** Durations and moments may be text in a request; in a response they are numbers. */
 type Side = "request" | "response";
 
-const anyInteger = {
-  type: "integer",
-  minimum: Number.MIN_SAFE_INTEGER,
-  maximum: Number.MAX_SAFE_INTEGER,
-};
+const anyInteger = integerSchema(Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER);
+
+function integerSchema(minimum: number, maximum: number): JsonSchema {
+  const fitsInt32 = minimum >= -(2 ** 31) && maximum < 2 ** 31;
+  return { type: "integer", ...(!fitsInt32 && { format: "int64" }), minimum, maximum };
+}
 
 /** The schema of one field, or of an object that has these fields and no others. */
 export function jsonSchemaOf(described: Field | Fields, side: Side = "request"): JsonSchema {
@@ -63,7 +66,7 @@ function fieldSchema(field: FieldFacts, side: Side): JsonSchema {
 
 function typeSchema(field: FieldFacts, side: Side): JsonSchema {
   const { help, min = 0, max, members, item, variants } = field;
-  const count = { type: "integer", minimum: min, maximum: max ?? Number.MAX_SAFE_INTEGER };
+  const count = integerSchema(min, max ?? Number.MAX_SAFE_INTEGER);
   switch (field.type) {
     case "queue":
     case "session":

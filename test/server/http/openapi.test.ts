@@ -33,6 +33,16 @@ suite("HTTP: /openapi.json and /api", () => {
     assert.equal(document.openapi, "3.1.0");
   });
 
+  test("an integer that can exceed 32 bits has the format int64, for generated clients", () => {
+    const wide: { format?: string }[] = [];
+    JSON.stringify(document, (_, schema) => {
+      if ([schema?.type].flat().includes("integer") && schema.maximum >= 2 ** 31) wide.push(schema);
+      return schema;
+    });
+    assert.ok(wide.length > 100);
+    assert.deepEqual(new Set(wide.map(({ format }) => format)), new Set(["int64"]));
+  });
+
   test("/openapi.json lists exactly the routes of the route table", () => {
     const listed = new Set(operations().map(({ method, path }) => `${method} ${path}`));
     const parts = ["/page.css", "/page.js", "/icon.svg", "/openapi.json", "/api"];

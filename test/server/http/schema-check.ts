@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { Ajv, type ValidateFunction } from "ajv";
 import type { JsonSchema } from "../../../src/server/http/json-schema.ts";
 
-const ajv = new Ajv({ allowUnionTypes: true, keywords: ["x-code"] });
+const ajv = new Ajv({ allowUnionTypes: true, keywords: ["x-code"], formats: { int64: true } });
 const validators = new Map<string, ValidateFunction>();
 
 export function assertMatches(schema: JsonSchema, value: unknown, where: string): void {
