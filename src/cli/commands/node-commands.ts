@@ -1,7 +1,7 @@
 /** `truba where` and `truba set`, and helpers for sending a single command to a running node. */
 import { shown } from "../../base/shown-value.ts";
 import { responseIn } from "../../client/resp/resp-responses.ts";
-import type { Heartbeat, KeyPlace } from "../../protocol/heartbeat.ts";
+import type { Heartbeat, KeyPlace, ListedNode } from "../../protocol/heartbeat.ts";
 import { saysUnknownCommand, saysFixedSetting } from "../../protocol/matched-texts.ts";
 import { RespError, type RespReply } from "../../protocol/resp/resp-reply.ts";
 import { factorWarning } from "../../server/status/voter-warnings.ts";
@@ -37,10 +37,19 @@ export async function runWhere(key: string, options: NodeFlags): Promise<void> {
 /** Formats the reply to TRUBA.WHERE, with one line for each node. */
 export function placeText(reply: RespReply): string {
   const { slot, partition, nodes } = responseIn(reply) as KeyPlace;
-  const lines = nodes.map(({ address, name, role }) =>
-    cellText(`${address || "-"} (${name}, ${role})`),
-  );
-  return [`Slot ${slot} of partition ${partition} is on:`, ...lines].join("\n");
+  return [`Slot ${slot} of partition ${partition} is on:`, ...nodes.map(nodeLine)].join("\n");
+}
+
+/** Formats the response to HEARTBEAT. */
+export function heartbeatText(reply: RespReply): string {
+  const { nodes, replicationFactor, warning } = responseIn(reply) as Heartbeat;
+  const warnings = warning === undefined ? [] : [cellText(`Warning: ${warning}`)];
+  const factor = `Replication factor: ${replicationFactor}`;
+  return ["Known nodes:", ...nodes.map(nodeLine), factor, ...warnings].join("\n");
+}
+
+function nodeLine({ address, name, role }: ListedNode): string {
+  return cellText(`${address || "-"} (${name}, ${role})`);
 }
 
 /** The settings that can be changed at runtime. */

@@ -9,7 +9,7 @@ import { responseIn } from "../../client/resp/resp-responses.ts";
 import type { QueueHealth, TaskFailure } from "../../protocol/results/queue-results.ts";
 import { RespError, type RespReply } from "../../protocol/resp/resp-reply.ts";
 import { runStates } from "../../protocol/verbs/workflow-fields.ts";
-import { placeText } from "../commands/node-commands.ts";
+import { heartbeatText, placeText } from "../commands/node-commands.ts";
 import { cellText, momentText, pairsText, tableText, type Column } from "../output.ts";
 import { failureText } from "./failure-text.ts";
 import { healthPairs } from "./health-pairs.ts";
@@ -51,6 +51,7 @@ export function errorAnswer(text: string): PrintedAnswer {
 export function answerOf(request: TypedRequest, reply: RespReply, screen: Screen): PrintedAnswer {
   if (reply instanceof RespError) return errorAnswer(reply.text === "" ? reply.code : reply.text);
   if (request.verb === "WHERE") return { text: placeText(reply), succeeded: true };
+  if (request.verb === "HEARTBEAT") return { text: heartbeatText(reply), succeeded: true };
   if (request.verb === "workflow.dryrun")
     return { text: dryRunText(responseIn(reply) as never, runOf(request)), succeeded: true };
   if (request.verb === "workflow.item")

@@ -22,6 +22,7 @@ const builtInCommands: readonly (readonly [string, string])[] = [
   ["help [command]", "show this list, or the details of one command"],
   ["auth token", "authenticate with a token, which is kept only in memory"],
   ["consistency mode", "linearizable, or local: reads need no majority, but may be stale"],
+  ["heartbeat", "show the known nodes and the replication factor"],
   ["exit", "leave the REPL (or press Ctrl-D)"],
 ];
 

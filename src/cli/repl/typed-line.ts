@@ -34,7 +34,7 @@ import { splitWords } from "./words.ts";
 /** One command for the node. */
 export interface TypedRequest {
   readonly kind: "request";
-  readonly verb: RecordCommand["name"] | CounterCommand["name"] | TypedVerb;
+  readonly verb: RecordCommand["name"] | CounterCommand["name"] | TypedVerb | "HEARTBEAT";
   /** The arguments to send, without a generated request id. */
   readonly words: readonly (string | Uint8Array)[];
   readonly writes: boolean;
@@ -52,13 +52,22 @@ export type TypedLine =
   | { readonly kind: "consistency"; readonly consistency: Consistency }
   | { readonly kind: "refused"; readonly text: string };
 
-/** Commands that the REPL handles itself. */
-const builtInWords = ["help", "auth", "consistency", "exit", "quit"];
+/** Commands that are in no table of verbs. */
+const builtInWords = ["help", "auth", "consistency", "heartbeat", "exit", "quit"];
 export const commandWords = [
   ...[...recordVerbs, ...counterVerbs].map(({ name }) => name),
   ...verbPrefixes,
   ...builtInWords,
 ];
+
+const heartbeatRequest: TypedRequest = {
+  kind: "request",
+  verb: "HEARTBEAT",
+  words: ["HEARTBEAT"],
+  writes: false,
+  takesRequestId: false,
+  onlyOnce: false,
+};
 
 /** Parses one line, given without its line ending. A line that begins with `#` is a comment. */
 export function readTypedLine(given: Buffer): TypedLine {
@@ -147,6 +156,8 @@ function wordsRequest(words: readonly Buffer[]): TypedLine {
       return refused(`invalid command; usage: consistency ${consistencies.join("|")}`);
     return { kind: "consistency", consistency };
   }
+  if (first === "heartbeat")
+    return words.length > 1 ? refused("invalid command; usage: heartbeat") : heartbeatRequest;
   const counter = counterVerbs.find(({ name }) => name === first.toUpperCase());
   if (counter !== undefined) return counterRequest(counter, words);
   if (verbPrefixes.includes(first)) {

@@ -39,6 +39,13 @@ suite("truba repl from a pipe", { skip: notBuilt }, () => {
 
   const port = (): string[] => ["-P", String(server.port)];
 
+  test("heartbeat prints the known nodes and the replication factor", async () => {
+    const { code, stdout } = await piped(port(), "HEARTBEAT");
+    const shown = `^Known nodes:\n127.0.0.1:${server.port} \\(.+, leader\\)\nReplication factor: \\d+\n`;
+    assert.match(stdout.toString(), new RegExp(shown));
+    assert.equal(code, 0);
+  });
+
   test("record get, set and delete, and the counter commands, accept any key", async () => {
     const steps = [
       ["record set {trip-7}result 'hotel booked' NX PX 60000", "Created (1 replicas)"],
