@@ -924,6 +924,8 @@ export const limits = {
   memoryDataRatio: 0.7,
   /** Fraction of the memory limit, or of the machine's memory, at which new data is rejected. */
   memoryResidentMaxRatio: 0.9,
+  /** Memory for the rows of one partition, at which it rejects new data. They cannot exceed 32 GiB. */
+  partitionRowsMaxBytes: 30_064_771_072,
 
   // Memory (internal)
   /** Resident memory of a server outside the JavaScript heap and buffers: Node.js and its code. */

@@ -12,7 +12,7 @@ export type Condition = "serving" | "diskfull" | "draining" | "stopped";
 export interface MemoryRefusals {
   /** Set while any live member is at its memory limit. */
   readonly anywhere: WriteRefusal | undefined;
-  /** Set in a spread cluster, where only the nodes that hold a partition can block its writes. */
+  /** Set if partitions differ: in a spread cluster, or if the rows of one are near their limit. */
   readonly byPartition?: readonly (WriteRefusal | undefined)[] | undefined;
 }
 

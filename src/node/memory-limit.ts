@@ -11,6 +11,8 @@
  *
  * A partition is full when any of its live replicas is, so a node also enforces the budgets of the
  * other members. Documents are stored on every node, so any full node blocks document writes.
+ *
+ * The rows of one partition have a limit of their own, because a slab has only so many addresses.
  */
 import type { Clock } from "../base/time/clock.ts";
 import { limits } from "../base/limits.ts";
@@ -65,9 +67,10 @@ interface MemoryLimitParts {
   readonly refuse: (refusals: MemoryRefusals) => void;
 }
 
-/** The memory usage of one member. */
+/** The memory usage of one member, or of the rows of one of this node's partitions. */
 interface Fill {
   readonly node: number;
+  readonly partition?: number;
   readonly name: string;
   /** `undefined` in a spread cluster for other members, which hold different partitions. */
   readonly dataBytes: number | undefined;
@@ -86,6 +89,8 @@ const reserveRatio = 1.05;
 const begunRatio = 1.2;
 /** The same bound for the resident memory, as a share of the limit. */
 const begunResidentRatio = 0.97;
+/** The same bound for the rows of a partition. It leaves addresses for a checkpoint's copies. */
+const begunRowsRatio = 1.08;
 /** Failures may take this many times the memory that is free, so a backlog always has room. */
 const failuresPerFreeByte = 3;
 /** Memory is measured again once the data size has changed by this much, or by 1 % of the budget. */
@@ -102,7 +107,7 @@ export class MemoryLimit {
   #isFull = false;
   #fullest: Fill | undefined;
   #admits: Growth = growthRanks.data;
-  /** The growth class that each partition admits. Used only in a spread cluster. */
+  /** The growth class that each partition admits. Empty if all admit the same. */
   #admitsIn: readonly Growth[] = [];
   #pressureIn: readonly number[] = [];
   #fills: readonly Fill[] = [];
@@ -174,7 +179,8 @@ export class MemoryLimit {
     const { warning } = this;
     if (warning !== undefined && !this.#hasWarned) this.#parts.logger.warn({}, warning);
     this.#hasWarned = warning !== undefined;
-    if (this.ratio < warnRatio || this.#isCompacting) return;
+    const isShort = this.ratio >= warnRatio || this.#rowFills().length > 0;
+    if (!isShort || this.#isCompacting) return;
     this.#isCompacting = true;
     void this.#compact().finally(() => (this.#isCompacting = false));
   }
@@ -189,7 +195,7 @@ export class MemoryLimit {
   #measure(): void {
     const { node, options } = this.#parts;
     const use = this.#use();
-    const fills: Fill[] = [];
+    const fills = this.#rowFills();
     node.values.resizeCache(cacheBytesOf(options, use.dataBytes));
     this.#measuredSize = this.#size;
     this.dataBytes = use.dataBytes;
@@ -230,12 +236,29 @@ export class MemoryLimit {
     this.#updatePressure();
   }
 
+  /** The partitions whose rows have reached the warning level. A leader always has a replica. */
+  #rowFills(): Fill[] {
+    const { partitions, identity } = this.#parts.node;
+    const limitBytes = limits.partitionRowsMaxBytes;
+    return partitions.flatMap(({ id: partition, state }) => {
+      const dataBytes = state.slab.addressedBytes;
+      const ratio = dataBytes / limitBytes;
+      if (ratio < warnRatio) return [];
+      const { nodeId: node, name } = identity;
+      const fitsBegun = ratio < begunRowsRatio;
+      return { node, name, partition, dataBytes, limitBytes, ratio, fitsBegun };
+    });
+  }
+
+  #concerns(fill: Fill, partition: number): boolean {
+    const { directory } = this.#parts.node.peers;
+    if (fill.partition !== undefined) return fill.partition === partition;
+    return !directory.forwards || directory.hasReplica(fill.node, partition);
+  }
+
   /** The fill of the partition's fullest replica. */
   #ratioIn(partition: number): number {
-    const { directory } = this.#parts.node.peers;
-    const hasReplica = ({ node }: Fill) =>
-      !directory.forwards || directory.hasReplica(node, partition);
-    return this.#fills.find(hasReplica)?.ratio ?? 0;
+    return this.#fills.find((fill) => this.#concerns(fill, partition))?.ratio ?? 0;
   }
 
   #updatePressure(): void {
@@ -303,8 +326,9 @@ export class MemoryLimit {
     const { node, logger, refuse } = this.#parts;
     const { directory } = node.peers;
     const full = fills.filter(({ ratio }) => ratio >= resumeRatio);
-    const causes = (directory.forwards ? node.partitions : []).map(({ id }) =>
-      full.find((fill) => directory.hasReplica(fill.node, id)),
+    const isByPartition = directory.forwards || fills.some((fill) => fill.partition !== undefined);
+    const causes = (isByPartition ? node.partitions : []).map(({ id }) =>
+      full.find((fill) => this.#concerns(fill, id)),
     );
     const admitsIn = causes.map((cause, at) => admitsOf(cause, this.#admitsIn[at]));
     const admits = admitsOf(fills[0], this.#admits);
@@ -324,13 +348,14 @@ export class MemoryLimit {
     if (anywhere === undefined && wasRefusing)
       logger.info({}, "memory is available again; new data is accepted");
     const byPartition = admitsIn.map((each, at) => this.#refusal(causes[at], each));
-    refuse({ anywhere, byPartition: directory.forwards ? byPartition : undefined });
+    refuse({ anywhere, byPartition: isByPartition ? byPartition : undefined });
   }
 
   #refusal(cause: Fill | undefined, admits: Growth): WriteRefusal | undefined {
     if (cause === undefined || admits === growthRanks.data) return undefined;
-    const remedy =
-      "consume or delete data, or raise the limit; reads, pops and deletions still work";
+    const growing =
+      cause.partition === undefined ? "raise the limit" : "restore a backup into more partitions";
+    const remedy = `consume or delete data, or ${growing}; reads, pops and deletions still work`;
     const text = `${this.#describe(cause, true)}; ${remedy}`;
     return {
       outcome: errorOutcome("MEMORYFULL", text, limits.memoryRetryAfterMs),
@@ -339,8 +364,10 @@ export class MemoryLimit {
     };
   }
 
-  #describe({ name, limitBytes, dataBytes, ratio }: Fill, isFull: boolean): string {
+  #describe({ name, partition, limitBytes, dataBytes, ratio }: Fill, isFull: boolean): string {
     const state = isFull ? "full" : `${Math.floor(ratio * 100)} % full`;
+    if (partition !== undefined)
+      return `partition ${partition} is ${state}: the limit for its rows is ${sizeText(limitBytes)}`;
     const data = dataBytes === undefined ? "" : `it holds ${sizeText(dataBytes)} of data, and `;
     return `the memory of ${name} is ${state}: ${data}its limit (max-memory) is ${sizeText(limitBytes)}`;
   }
@@ -349,7 +376,8 @@ export class MemoryLimit {
   async #compact(): Promise<void> {
     const { node, clock } = this.#parts;
     const hasChanges = node.partitions.some(({ state }) => state.changedRows > 0);
-    if (node.documents.hasTail || (this.#isFull && hasChanges)) await node.checkpoint();
+    const isFull = this.#isFull || (this.refuses && this.#fullest?.partition !== undefined);
+    if (node.documents.hasTail || (isFull && hasChanges)) await node.checkpoint();
     for (const { state } of node.partitions) await state.compact(clock);
   }
 }

@@ -87,6 +87,11 @@ export class Slab {
     return this.#chunkMemoryBytes;
   }
 
+  /** How much of the 32 GiB of addresses is in use. A chunk of any size takes 64 KiB of them. */
+  get addressedBytes(): number {
+    return (this.#chunks.length - this.#emptyNumbers.length) * chunkBytes;
+  }
+
   /**
    * Marks as draining the highest-numbered chunks of each size class whose blocks fit into the
    * other chunks, and returns their total size. They get no new blocks until {@link endDraining}.

@@ -96,6 +96,24 @@ suite("a node whose memory is full", () => {
       assert.ok(dataBytes() - before < 5_000 * 50);
     });
 
+  test("a partition near the limit of its rows rejects new data, even without a memory limit", async () => {
+    await withLimits({ partitionRowsMaxBytes: 8 * mib }, async () => {
+      await using world = await RequestsWorld.open({ name: "one" });
+      await world.call("queue.create", { queue });
+      await world.call("queue.create", { queue: "{b}other" });
+      // Each of these rows takes a whole chunk's addresses, which is 64 KiB.
+      const pushed = await fill(() => push(world));
+      assert.ok(pushed > 110 && pushed < 135, `${pushed} tasks`);
+      const message = /^partition \d is full: the limit for its rows is 8.0 MiB;.*more partitions/;
+      await assert.rejects(push(world), { code: "MEMORYFULL", message });
+      await world.call("queue.push", { queue: "{b}other", payload });
+      assert.equal((await world.call("queue.pop", { queue })).tasks.length, 1);
+      await world.call("queue.purge", { queue });
+      world.node.memory.tick();
+      await push(world);
+    });
+  });
+
   test("a node with full memory rejects new data, stays ready, and resumes when tasks are done", async () => {
     await using world = await open();
     const pushed = await fill(() => push(world));
