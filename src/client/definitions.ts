@@ -40,7 +40,8 @@ export type OutOf<S extends SchemaOrNone> = "~standard" extends keyof S
   : Uint8Array;
 
 /**
- * A schema that gives JSON values a type and checks nothing.
+ * A schema that gives JSON values a type and checks nothing. A Date in a value is read back as a
+ * string, so writing one logs a warning.
  * @example const emailQueue = queue("emails", { schema: json<{ to: string }>() });
  */
 export function json<T = unknown>(): StandardSchemaV1<T, T> {

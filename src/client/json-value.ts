@@ -5,11 +5,14 @@
 import { errorText, TrubaError } from "../base/errors.ts";
 import { isDate } from "../base/realm.ts";
 
+export type OnDate = (key: string) => void;
+
 /**
  * Throws TrubaError BADVALUE, citing `of`, if the value would not survive a round trip. In the
  * result of finished work, `undefined` items become null: `Promise.all` of void calls returns them.
+ * `onDate` gets the property name of each Date, which is written as a string.
  */
-export function jsonText(value: unknown, of: string, isResult = false): string {
+export function jsonText(value: unknown, of: string, isResult = false, onDate?: OnDate): string {
   let text: string | undefined;
   try {
     text = JSON.stringify(value) as string | undefined;
@@ -18,7 +21,7 @@ export function jsonText(value: unknown, of: string, isResult = false): string {
     const why = errorText(error).split("\n", 1)[0];
     throw new TrubaError("BADVALUE", `${of} cannot be written as JSON: ${why}`, { cause: error });
   }
-  const lost = lostIn(value, "", isResult);
+  const lost = lostIn(value, "", isResult, onDate);
   if (text !== undefined && lost === undefined) return text;
   const place = lost === undefined || lost.path === "" ? of : `${lost.path} of ${of}`;
   throw new TrubaError(
@@ -35,9 +38,10 @@ interface Lost {
 }
 
 /** Finds the first part of `given` that JSON would change. `key` is its property name. */
-function lostIn(given: unknown, key: string, isResult: boolean): Lost | undefined {
+function lostIn(given: unknown, key: string, isResult: boolean, onDate?: OnDate): Lost | undefined {
   const value = asWritten(given, key);
   const kind = typeof value;
+  if (onDate !== undefined && kind === "string" && value !== given && isDate(given)) onDate(key);
   if (kind === "number" && !Number.isFinite(value)) return { path: "", what: String(value) };
   if (kind === "undefined" || kind === "function" || kind === "symbol")
     return { path: "", what: kind };
@@ -47,7 +51,7 @@ function lostIn(given: unknown, key: string, isResult: boolean): Lost | undefine
   if (Array.isArray(value)) {
     for (let i = 0; i < value.length; i++) {
       if (isResult && value[i] === undefined) continue;
-      const lost = lostIn(value[i], String(i), isResult);
+      const lost = lostIn(value[i], String(i), isResult, onDate);
       if (lost !== undefined) return under(i, lost);
     }
     return undefined;
@@ -56,7 +60,7 @@ function lostIn(given: unknown, key: string, isResult: boolean): Lost | undefine
   for (const name of Object.keys(value)) {
     const part = (value as Readonly<Record<string, unknown>>)[name];
     if (part === undefined || typeof part === "function" || typeof part === "symbol") continue;
-    const lost = lostIn(part, name, isResult);
+    const lost = lostIn(part, name, isResult, onDate);
     if (lost !== undefined) return under(name, lost);
   }
   return undefined;

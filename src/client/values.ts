@@ -7,7 +7,8 @@ import type { StandardSchemaV1 } from "@standard-schema/spec";
 import { TrubaError } from "../base/errors.ts";
 import { isBytes } from "../base/realm.ts";
 import { warnOfSurplus } from "../base/surplus-arguments.ts";
-import { jsonText } from "./json-value.ts";
+import { dateHint } from "./date-hint.ts";
+import { jsonText, type OnDate } from "./json-value.ts";
 
 export type SchemaOrNone = StandardSchemaV1 | undefined;
 
@@ -110,14 +111,21 @@ export function acceptAll<T>(value: unknown): StandardSchemaV1.Result<T> {
 export class SchemaValues<In, Out> implements ValueCodec<In, Out> {
   readonly #schema: StandardSchemaV1<In, Out>;
   readonly #name: string;
+  readonly #onDate: OnDate | undefined;
 
   constructor(schema: StandardSchemaV1<In, Out>, name: string) {
     this.#schema = schema;
     this.#name = name;
+    this.#onDate = schema["~standard"].validate === acceptAll ? dateHint(name) : undefined;
+  }
+
+  /** As {@link jsonText}. The types of results allow a Date for a string, so they get no hint. */
+  textOf(value: unknown, of: string, isResult: boolean): string {
+    return jsonText(value, of, isResult, isResult ? undefined : this.#onDate);
   }
 
   encode(value: In, toBytes = ownBytes, isResult = false): Uint8Array | Promise<Uint8Array> {
-    const text = jsonText(value, `the value of ${this.#name}`, isResult);
+    const text = this.textOf(value, `the value of ${this.#name}`, isResult);
     if (this.#schema["~standard"].validate === acceptAll) return toBytes(text);
     const checked = this.check(JSON.parse(text));
     if (checked instanceof Promise) return checked.then(() => toBytes(text));

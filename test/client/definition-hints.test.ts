@@ -75,3 +75,24 @@ test("a worker warns once of a schema that generates a default, but not of a con
     ['queue "random"', 'session kind "random"'],
   );
 });
+
+test("json() warns once for each definition to which a Date is written", async (t) => {
+  await using here = await world("in process");
+  const { db } = here;
+  const warnings = warningsOf(t);
+  const at = new Date(0);
+  const converting = db.queue("converting", { schema: z.object({ at: z.coerce.date() }) });
+  const stamps = db.queue("stamps", { result: json<string>() });
+  await Promise.all([converting.create(), stamps.create(), db.queue("dated").create()]);
+  await converting.push({ at });
+  await stamps.push({ at });
+  await (await stamps.pop())?.ack({ result: at });
+  await db.queue("dated", { schema: json() }).push({ at: at.toISOString() });
+  assert.deepEqual(warnings(), []);
+
+  for (const _ of [1, 2]) await db.queue("dated", { schema: json() }).push({ list: [{ at }] });
+  await db.workflows("dated", { input: json<Date>() }).start(at);
+  assert.equal(warnings().length, 2);
+  assert.match(warnings()[0], /queue "dated": field "at" is a Date.*string.*toISOString/);
+  assert.match(warnings()[1], /workflow "dated": the value is a Date/);
+});

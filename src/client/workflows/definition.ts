@@ -185,7 +185,11 @@ export class WorkflowValue {
    * trip.
    */
   async encode(value: unknown, isResult = false): Promise<string | undefined> {
-    const text = value === undefined ? value : jsonText(value, this.#name, isResult);
+    const text =
+      value === undefined
+        ? value
+        : (this.#values?.textOf(value, this.#name, isResult) ??
+          jsonText(value, this.#name, isResult));
     await this.#values?.check(parsed(text));
     return text;
   }
