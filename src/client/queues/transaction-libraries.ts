@@ -34,6 +34,7 @@ interface Library {
   isRoot(tx: Members): boolean;
   /** Saves the statement that asks the database: see {@link AdaptedTransaction}. */
   isKnownOpen?(tx: Members): boolean;
+  mayAutocommit?(tx: Members): boolean;
   /** For the error: what the root object is, and what to pass instead. */
   readonly root: string;
   readonly remedy: string;
@@ -49,11 +50,8 @@ const libraries: readonly Library[] = [
     methods: ["query"],
     isRoot: (tx) => "totalCount" in tx && "idleCount" in tx,
     // A statement in flight could be the ROLLBACK.
-    isKnownOpen: (tx) =>
-      tx["readyForQuery"] === true &&
-      !tx["pipeline"] &&
-      typeof tx["getTransactionStatus"] === "function" &&
-      tx["getTransactionStatus"]() === "T",
+    isKnownOpen: (tx) => tx["readyForQuery"] === true && !tx["pipeline"] && isInTransaction(tx),
+    mayAutocommit: (tx) => "connectionParameters" in tx && !isInTransaction(tx),
     root: "a pg Pool",
     remedy: "the client from pool.connect() that ran BEGIN",
     argumentsOf: (text, values) => [text, values],
@@ -124,7 +122,15 @@ export function adaptedTransaction(given: unknown): AdaptedTransaction {
   return {
     query: (text, values) => run.apply(tx, library.argumentsOf(text, values)),
     isKnownOpen: () => library.isKnownOpen?.(tx) === true,
+    mayAutocommit: library.mayAutocommit?.(tx) === true,
   };
+}
+
+/** As of the last response to a `pg` client. Older versions of `pg` do not report it. */
+function isInTransaction(client: Members): boolean {
+  return (
+    typeof client["getTransactionStatus"] === "function" && client["getTransactionStatus"]() === "T"
+  );
 }
 
 /** Its transaction runs no statements, but is an option of those of its root object. */

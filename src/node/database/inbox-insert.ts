@@ -1,7 +1,7 @@
 /** Implements pushes with `tx` as statements in the caller's transaction. It needs no node. */
 import { must } from "../../base/assert.ts";
 import { TrubaError } from "../../base/errors.ts";
-import { type Insertion, noInbox } from "../../protocol/insertion.ts";
+import { type AdaptedTransaction, type Insertion, noInbox } from "../../protocol/insertion.ts";
 import { partsOf } from "../../protocol/push-parts.ts";
 import type { InboxPush } from "../../log/database/inbox.ts";
 import { inboxAddCall, inboxAddEachCall } from "../../postgres/inbox-schema.ts";
@@ -26,9 +26,10 @@ const wrongDatabase = /^(3F000|42883|3D000)$/;
  * the libraries return rows in different shapes, and an adapter need not return any.
  */
 const setMark = "SELECT set_config('truba.in_transaction', '0', true)";
+const mark = "current_setting('truba.in_transaction', true)";
 const unmarked = "tx is not an open transaction";
 /** With the mark this is `OFFSET 0`, which can end any SELECT. */
-const ifMarked = ` OFFSET CAST(coalesce(nullif(current_setting('truba.in_transaction', true), ''), '${unmarked}') AS int)`;
+const ifMarked = ` OFFSET CAST(coalesce(nullif(${mark}, ''), '${unmarked}') AS int)`;
 const invalidCast = "22P02";
 
 /**
@@ -38,17 +39,15 @@ const invalidCast = "22P02";
  */
 export async function insertIntoInbox(
   { schema, clusterId, level = 1 }: InboxAddress,
-  { tx, rows }: Insertion,
+  { tx, rows, onAutocommit }: Insertion,
 ): Promise<void> {
   if (schema === undefined) throw noInbox();
   const pushes = rows.map(({ asked, id }) => inboxPushOf(asked, id));
   for (const push of pushes) checkPushLevel(push, level);
   try {
     for (const part of partsOf(pushes)) {
-      const [text, values] = statementOf(part, { schema, clusterId });
-      const isOpen = tx.isKnownOpen?.() === true;
-      if (!isOpen) await tx.query(setMark, []);
-      await tx.query(isOpen ? text : text + ifMarked, values);
+      const isOpen = await run(tx, ...statementOf(part, { schema, clusterId }));
+      if (!isOpen) onAutocommit?.();
     }
   } catch (cause) {
     const { code = "", message } = databaseErrorOf(cause);
@@ -60,6 +59,21 @@ export async function insertIntoInbox(
     const text = `tx cannot reach the inbox of this log: ${message}; begin the transaction in the log's database, or have the database owner run "truba log init" there`;
     throw new TrubaError("BADCONFIG", text, { cause });
   }
+}
+
+/** Returns whether the statement has run in an open transaction. */
+async function run(tx: AdaptedTransaction, text: string, values: unknown[]): Promise<boolean> {
+  if (tx.isKnownOpen?.() === true) {
+    await tx.query(text, values);
+    return true;
+  }
+  await tx.query(setMark, []);
+  if (tx.mayAutocommit !== true) {
+    await tx.query(text + ifMarked, values);
+    return true;
+  }
+  const result = await tx.query(text.replace("SELECT", `SELECT ${mark} AS mark,`), values);
+  return (result as { rows: { mark: unknown }[] }).rows[0]?.mark === "0";
 }
 
 function statementOf(
