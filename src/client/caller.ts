@@ -29,6 +29,7 @@ import {
   channelClosed,
   type GroupRefusal,
 } from "../protocol/channel.ts";
+import { ChanceGroups } from "./chance-groups.ts";
 import type { ConsoleOptions, MountedConsole } from "./console-options.ts";
 import { type Change, changeAttempts } from "./documents/retried-change.ts";
 import { givenPair, givenRequest } from "./given-request.ts";
@@ -163,6 +164,7 @@ export class Caller {
   readonly stalls: Stalls;
   readonly stopWait: StopWait;
   readonly isolation: Isolation;
+  readonly chanceGroups: ChanceGroups;
   readonly runIds: RunIds;
   readonly unready: UnreadyCalls;
   readonly #timeoutMs: number;
@@ -200,6 +202,7 @@ export class Caller {
     this.stalls = new Stalls(parts.clock);
     this.stopWait = new StopWait(parts.clock, parts.channel, () => this.retryNow());
     this.isolation = new Isolation(parts.clock, this.logger);
+    this.chanceGroups = new ChanceGroups(parts.channel, this.logger);
     this.runIds = new RunIds(parts.random);
     this.#timeoutMs = parts.timeoutMs;
     this.#hold = parts.hold;

@@ -9,6 +9,7 @@ import { guardMethods } from "../base/surplus-arguments.ts";
 import { slotOf, slotOfName } from "../slots/slots.ts";
 import type { AnyRequest, RequestOf, ResponseOf, Verb } from "../protocol/verbs/requests.ts";
 import type { Caller, FullNodeWait, WriteOptions } from "./caller.ts";
+import { crossSlotRemedy } from "./chance-groups.ts";
 import type { GroupRefusal } from "../protocol/channel.ts";
 import type {
   InOf,
@@ -250,6 +251,7 @@ export class Group {
     this.#open = false;
     const recorded = this.#recorded;
     if (recorded.length === 0) return;
+    let sent: readonly AnyRequest[] = [];
     let responses: readonly unknown[];
     try {
       const requests = this.#requests();
@@ -259,6 +261,7 @@ export class Group {
       };
       const extraMs = recorded.reduce((most, one) => Math.max(most, one.extraMs ?? 0), 0);
       const send = (ready: readonly AnyRequest[], turn: WriteOptions) => {
+        sent = ready;
         const write = (fullWait: FullNodeWait) =>
           caller.atomic(ready, { ...turn, fullWait, extraMs });
         return caller.whileFull(write, onFull, options);
@@ -271,6 +274,7 @@ export class Group {
       throw withKeys(error, recorded);
     }
     assert(responses.length === recorded.length, "a group has one response per operation");
+    caller.chanceGroups.succeeded(sent);
     for (const [i, one] of recorded.entries()) {
       const response = responses[i] as ResponseOf<Verb>;
       Later.settle(one.later, one.done === undefined ? response : await one.done(response));
@@ -318,6 +322,6 @@ function withKeys(error: unknown, recorded: readonly RecordedOperation[]): unkno
     if (!bySlot.has(slot)) bySlot.set(slot, `${key.of} ${key.text} (slot ${slot})`);
   }
   const named = [...bySlot.values()].slice(0, 8).join(", ");
-  const text = `${named} are not all on one partition; put one tag in braces into all names, as in {order-7}, or create the database with --partitions 1`;
+  const text = `${named} are not all on one partition; ${crossSlotRemedy}`;
   return new TrubaError("CROSSSLOT", text, { cause: error });
 }

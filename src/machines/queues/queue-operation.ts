@@ -310,11 +310,6 @@ function writeTarget(
 function moveOperation(request: RequestOf<"queue.move">): Operation {
   const { queue, to = queue, delayMs } = request;
   const target = targetOf(request);
-  if (slotOfAscii(to) !== slotOfAscii(queue))
-    throw new TrubaError(
-      "CROSSSLOT",
-      `queues "${queue}" and "${to}" must have the same {tag} for a task to move between them`,
-    );
   const priority = canonicalInt64(request.priority ?? 0);
   const atMs = checkedAt(request);
   const timeMs = atMs || (delayMs ?? 0);

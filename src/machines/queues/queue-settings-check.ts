@@ -55,7 +55,10 @@ function badRange(text: string): TrubaError {
   return new TrubaError("BADPRIORITYRANGE", text);
 }
 
-/** Dead tasks move in one operation, so both queues must share a slot, and thus a partition. */
+/**
+ * Dead tasks move in one operation, so both queues must share a partition. A single partition is not
+ * enough: a restore into more partitions would separate queues of different slots.
+ */
 function checkDeadLetter({ queue, deadLetter }: RequestOf<"queue.alter">): void {
   if (typeof deadLetter !== "string") return;
   if (deadLetter === queue)

@@ -397,6 +397,7 @@ export class Requests {
     // Generate a tag only if it is needed, which is rare.
     const tag = lacksTag(asked) ? (context?.tag ?? this.newTag(context ?? {})) : "";
     const operation = operationOf(asReleased(asked, this), { owner, tag, cluster: this.#node });
+    if (asked.verb === "queue.move") this.#checkMove(asked.request);
     if (holdsWork(verb, request)) this.owners.mayHold(owner, this.routeOf(operation.slot).id);
     return operation;
   }
@@ -470,6 +471,15 @@ export class Requests {
     if (!lacksTag(asked)) return this.operation(asked.verb, asked.request, context.owner);
     const tag = requests.map(tagOfRequest).find((each) => each !== undefined);
     return this.operation(asked.verb, asked.request, context.owner, { ...context, tag });
+  }
+
+  /** With several partitions, two queues without a common tag would share one only by chance. */
+  #checkMove({ queue, to = queue }: RequestOf<"queue.move">): void {
+    if (this.#node.routes.length === 1 || slotOfAscii(to) === slotOfAscii(queue)) return;
+    throw new TrubaError(
+      "CROSSSLOT",
+      `queues "${queue}" and "${to}" must have the same {tag} for a task to move between them, or the database must be created with --partitions 1`,
+    );
   }
 
   #slotOfAtomic(operations: readonly Operation[]): number {

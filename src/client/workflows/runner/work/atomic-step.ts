@@ -141,6 +141,7 @@ export class AtomicSteps {
     } catch (error) {
       return this.#shrinkOrThrow(error, groups);
     }
+    this.#checkTags(groups);
     if (groups.length === pushed.maxCount) pushed.maxCount *= 2;
     if (!isNew) await this.#recordEarlier(must(groups[0]));
     else if (entries === undefined) await this.#record(groups);
@@ -186,13 +187,21 @@ export class AtomicSteps {
         ),
       ),
     );
-    await this.#record(groups.filter(({ call }) => !errors.has(call)));
+    const applied = groups.filter(({ call }) => !errors.has(call));
+    this.#checkTags(applied);
+    await this.#record(applied);
     return groups.flatMap(({ call }) => {
       const error = errors.get(call);
       if (error instanceof AtomicFailure) return [{ call, cause: error.cause }];
       if (errors.has(call)) throw error;
       return [];
     });
+  }
+
+  #checkTags(applied: readonly CallGroup[]): void {
+    const { chanceGroups } = this.#parts.keeper.caller;
+    for (const { call, requests } of applied)
+      if (call.type === "atomic") chanceGroups.succeeded(requests);
   }
 
   /** A restored backup may have the receipt of a task whose reply it lacks. */

@@ -1,0 +1,48 @@
+/**
+ * Warns of an atomic group that has succeeded only because its names happen to share a partition.
+ * A test with one user passes in that way, and most other users then get CROSSSLOT.
+ */
+import type { Logger } from "../base/logger.ts";
+import type { Channel } from "../protocol/channel.ts";
+import type { AnyRequest } from "../protocol/verbs/requests.ts";
+import { verbs } from "../protocol/verbs/verbs.ts";
+import { keyIn } from "../slots/request-slot.ts";
+import { slotOfName } from "../slots/slots.ts";
+
+export const crossSlotRemedy =
+  "put one tag in braces into all names, as in {order-7}, or create the database with partitions: 1 (--partitions 1) if you will not spread it over nodes";
+
+/** This key hashes to the last slot, which is in partition 0 only if there is no other partition. */
+const lastSlotKey = "last-15851";
+
+export class ChanceGroups {
+  readonly #channel: Channel;
+  readonly #logger: Logger;
+  #hasChecked = false;
+
+  constructor(channel: Channel, logger: Logger) {
+    this.#channel = channel;
+    this.#logger = logger;
+  }
+
+  /** `requests` are the program's own operations. The group does not wait for the check. */
+  succeeded(requests: readonly AnyRequest[]): void {
+    if (this.#hasChecked) return;
+    const [first, ...others] = requests.flatMap(
+      ({ verb, request }) => keyIn(request, verbs[verb].traits.partition) ?? [],
+    );
+    if (first === undefined) return;
+    const slot = slotOfName(first);
+    const other = others.find((name) => slotOfName(name) !== slot);
+    if (other === undefined) return;
+    this.#hasChecked = true;
+    this.#warnUnlessSinglePartition(first, other).catch(() => (this.#hasChecked = false));
+  }
+
+  async #warnUnlessSinglePartition(first: string, other: string): Promise<void> {
+    const place = await this.#channel.where?.(lastSlotKey);
+    if (place === undefined || place.partition === 0) return;
+    const text = `an atomic group has succeeded by chance: ${JSON.stringify(first)} and ${JSON.stringify(other)} have no common tag, so the same group with other names can fail with CROSSSLOT; ${crossSlotRemedy}`;
+    this.#logger.warn({}, text);
+  }
+}

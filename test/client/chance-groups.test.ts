@@ -1,0 +1,101 @@
+/** Atomic groups and moves whose names have no common tag. */
+import assert from "node:assert/strict";
+import { suite, test, type TestContext } from "node:test";
+import { open, type Truba } from "../../src/index.ts";
+import { until } from "../support/checks.ts";
+import { ways, world } from "./ways.ts";
+
+const remedies = /one tag in braces.*partitions: 1/;
+
+function warningsOf(t: TestContext): string[] {
+  const warnings: string[] = [];
+  t.mock.method(console, "warn", (text: string) => warnings.push(text));
+  return warnings;
+}
+
+/** Signs up 20 users, and returns the errors. */
+async function signUp(db: Truba, tag: string): Promise<Error[]> {
+  const errors: Error[] = [];
+  await db.queue(`${tag}emails`).create();
+  for (let user = 1; user <= 20; user++)
+    await db
+      .atomic((group) => {
+        group.records().set(`${tag}user:${user}`, "signed up");
+        group.queue(`${tag}emails`).push("welcome");
+      })
+      .catch((error) => errors.push(error));
+  // The check of the partitions was sent before this request.
+  await db.where("key");
+  return errors;
+}
+
+suite("an atomic group without a common tag", () => {
+  for (const way of ways)
+    test(`warns once when it succeeds by chance, and names the remedies of CROSSSLOT, ${way}`, async (t) => {
+      const warnings = warningsOf(t);
+      await using here = await world(way);
+      assert.deepEqual([await signUp(here.db, "{shop}"), warnings], [[], []]);
+      const errors = await signUp(here.db, "");
+      assert.ok(errors.length > 0 && errors.length < 19);
+      assert.match(errors[0].message, remedies);
+      await until(() => warnings.length > 0);
+      assert.equal(warnings.length, 1);
+      assert.match(warnings[0], /by chance: "user:\d+" and "emails"/);
+      assert.match(warnings[0], remedies);
+    });
+
+  test("does not warn with one partition", async (t) => {
+    const warnings = warningsOf(t);
+    await using db = await open({ memory: true, partitions: 1 });
+    assert.deepEqual([await signUp(db, ""), warnings], [[], []]);
+  });
+
+  for (const isMap of [false, true])
+    test(`warns in a workflow, but only of the program's own names; in a map: ${isMap}`, async (t) => {
+      const warnings = warningsOf(t);
+      await using here = await world("in process");
+      const flows = here.db.workflows("sign-up");
+      flows.work(async (ctx, tag) => {
+        const write = (scope, user: number) =>
+          scope
+            .atomic(`user ${user}`, (group) => {
+              group.records().set(`${tag}user:${user}`, "signed up");
+              group.records().set(`${tag}latest`, String(user));
+            })
+            .catch(() => {});
+        const users = [1, 2, 3, 4, 5, 6, 7, 8];
+        if (isMap) await ctx.map("users", users, (scope, user) => write(scope, user));
+        else for (const user of users) await write(ctx, user);
+      });
+      for (const id of ["a", "b", "c", "d", "e"]) {
+        await flows.start("{shop}", { id });
+        await flows.result(id);
+      }
+      assert.deepEqual(warnings, []);
+      await flows.result((await flows.start("")).id);
+      assert.equal(warnings.length, 1);
+      assert.match(warnings[0], /by chance: "user:\d" and "latest"/);
+    });
+});
+
+suite("queues without a common tag", () => {
+  test("with one partition, a task moves between them, but a dead-letter queue needs the tag", async () => {
+    await using db = await open({ memory: true, partitions: 1 });
+    const [slow, urgent] = [db.queue("slow"), db.queue("urgent")];
+    await Promise.all([slow.create(), urgent.create()]);
+    await slow.push("report", { key: "k" });
+    await slow.move({ key: "k" }, { to: "urgent" });
+    assert.deepEqual([await slow.pop(), (await urgent.pop())?.text()], [undefined, "report"]);
+    await assert.rejects(slow.alter({ deadLetter: "urgent" }), /same \{tag\}/);
+  });
+
+  test("with several partitions, a move is refused even if they share one", async () => {
+    await using db = await open({ memory: true, partitions: 2 });
+    const { task } = await db.queue("default").push("report");
+    for (const to of ["a", "b", "c", "d", "e"]) {
+      await db.queue(to).create();
+      const refusal = { code: "CROSSSLOT", message: /same \{tag\}.*partitions 1/ };
+      await assert.rejects(db.queue("default").move(task, { to }), refusal);
+    }
+  });
+});
