@@ -127,7 +127,7 @@ function membersOf(source: Source, nodes: readonly (ClassElement | TSSignature)[
       members.push({ ...member, ...signatureOf(source, node) });
     } else if (!("kind" in node)) {
       const type = textOf(source, node.typeAnnotation?.typeAnnotation);
-      members.push({ ...member, type: node.optional ? type.replace(/ \| undefined$/, "") : type });
+      members.push({ ...member, type: node.optional ? withoutUndefined(type) : type });
     } else if (node.kind === "get") {
       members.push({ ...member, type: signatureOf(source, node.value).type });
     } else if (node.kind === "method") {
@@ -136,6 +136,11 @@ function membersOf(source: Source, nodes: readonly (ClassElement | TSSignature)[
     }
   }
   return members;
+}
+
+/** A function's type has parentheses only for the sake of the union. */
+function withoutUndefined(type: string): string {
+  return type.replace(/^\((\(.*)\) \| undefined$/, "$1").replace(/^\| | \| undefined$/g, "");
 }
 
 /** The members of `export type NAME = { … }`, if the file has such a declaration. */

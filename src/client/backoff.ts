@@ -13,9 +13,9 @@ import { backoffCounterparts, counterparts } from "./counterparts.ts";
 /** The retry back-off for failed tasks, sessions and workflow steps. */
 export interface BackoffOptions {
   /** The delay before the second attempt. Default 1 s. */
-  readonly first?: Duration;
+  readonly first?: Duration | undefined;
   /** The limit of every delay. Default 5 min, or 16 times `first` if `first` is above 5 min. */
-  readonly max?: Duration;
+  readonly max?: Duration | undefined;
 }
 
 const backoffNames: NamesOf<BackoffOptions> = {

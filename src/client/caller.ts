@@ -103,9 +103,9 @@ export interface FullNodeWait {
 /** Options of `queues`, `schedules` and `documents`. */
 export interface ListOptions extends CallLimits {
   /** List only names after this one. */
-  readonly after?: string;
+  readonly after?: string | undefined;
   /** The maximum number of names, 1 to 1,000. Default 100. */
-  readonly count?: number;
+  readonly count?: number | undefined;
 }
 
 export const limitNames: NamesOf<CallLimits> = { signal: true };

@@ -3,11 +3,11 @@
 /** Options of `console`. */
 export interface ConsoleOptions {
   /** What every visitor may do. A connection's token can only lower it. Default `"read"`. */
-  readonly role?: "read" | "write" | "admin";
+  readonly role?: "read" | "write" | "admin" | undefined;
   /** Where it is mounted, such as `/admin/jobs`. Express's `app.use` makes this unnecessary. */
-  readonly path?: string;
+  readonly path?: string | undefined;
   /** The application's public origins, if a proxy changes the `Host` header. */
-  readonly origins?: readonly string[];
+  readonly origins?: readonly string[] | undefined;
 }
 
 /** Accepts the request and response of `node:http`, Express or Fastify. */

@@ -95,17 +95,17 @@ export interface SessionOptions<S extends SchemaOrNone = undefined> {
    * A unique number, 0 to 4,294,967,295. Sessions store it instead of the name, so the kind can be
    * renamed. Default: derived from the name.
    */
-  readonly number?: number;
+  readonly number?: number | undefined;
   /** The default delay before a stored session is handled again. Default 5 s. */
-  readonly delay?: Duration;
+  readonly delay?: Duration | undefined;
   /** The maximum random jitter added to `delay`. Default 1 s. */
-  readonly spread?: Duration;
+  readonly spread?: Duration | undefined;
   /** The number of deliveries after which a session is dead; 0 = unlimited. Default 20. */
-  readonly repeats?: number;
+  readonly repeats?: number | undefined;
   /** The maximum total size of a session's records, in bytes (SESSIONTOOLONG). Default 1 MiB. */
-  readonly maxBytes?: number;
+  readonly maxBytes?: number | undefined;
   /** How long an owner may be silent before it loses the session. Default 30 s. */
-  readonly silence?: Duration;
+  readonly silence?: Duration | undefined;
 }
 
 const sessionNames: NamesOf<SessionOptions<SchemaOrNone>> = {

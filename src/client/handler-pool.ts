@@ -17,12 +17,12 @@ import { atLeastOne, functionGiven, nameGiven } from "./options.ts";
 import { type StopOptions, stopTimeoutMs } from "./stop-options.ts";
 
 export interface PoolOptions<Subject> {
-  readonly name?: string;
-  readonly concurrency?: number;
-  readonly timeout?: Duration;
-  readonly backoff?: BackoffOptions;
-  readonly signal?: AbortSignal;
-  readonly onError?: OnError<Subject>;
+  readonly name?: string | undefined;
+  readonly concurrency?: number | undefined;
+  readonly timeout?: Duration | undefined;
+  readonly backoff?: BackoffOptions | undefined;
+  readonly signal?: AbortSignal | undefined;
+  readonly onError?: OnError<Subject> | undefined;
 }
 
 const byUser = "pause";

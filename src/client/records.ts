@@ -21,13 +21,13 @@ import { pooledBytes, readable, type ReadableValue, whenReady } from "./values.t
 /** Conditions and expiry of a `set`; at most one condition. */
 export interface SetOptions {
   /** Writes only if the record does not exist (else EXISTS). */
-  readonly ifAbsent?: boolean;
+  readonly ifAbsent?: boolean | undefined;
   /** Writes only if the record exists (else NOTFOUND). */
-  readonly ifPresent?: boolean;
+  readonly ifPresent?: boolean | undefined;
   /** Writes only if the record has this version (else VERSIONCONFLICT); 0 = it must not exist. */
-  readonly ifVersion?: number;
+  readonly ifVersion?: number | undefined;
   /** Deletes the record after this time. */
-  readonly expiry?: Duration;
+  readonly expiry?: Duration | undefined;
 }
 
 export const conditionNames: NamesOf<SetOptions> = {
@@ -41,7 +41,7 @@ const setNames: NamesOf<SetOptions & WriteOptions> = { ...conditionNames, ...wri
 /** Options of `delete`. */
 export interface DeleteOptions {
   /** Only if the record has this version (else VERSIONCONFLICT). */
-  readonly ifVersion?: number;
+  readonly ifVersion?: number | undefined;
 }
 
 export const versionNames: NamesOf<DeleteOptions> = { ifVersion: true };
@@ -50,7 +50,7 @@ const deleteNames: NamesOf<DeleteOptions & WriteOptions> = { ...versionNames, ..
 /** Options of `keys`. */
 export interface KeysOptions extends CallLimits {
   /** Lists only the keys that begin with this text. */
-  readonly prefix?: string;
+  readonly prefix?: string | undefined;
 }
 
 const keysNames: NamesOf<KeysOptions> = { prefix: true, ...limitNames };

@@ -22,54 +22,54 @@ import { defineWhereAvailable } from "./workflows/define.ts";
 /** Options of `create`. One of `cron`, `every` and `at` is required. */
 export interface ScheduleOptions extends WriteOptions {
   /** `[second] minute hour day month weekday`, or a name such as `@daily`. */
-  readonly cron?: string;
+  readonly cron?: string | undefined;
   /** IANA time zone of `cron`. Default UTC. */
-  readonly timeZone?: string;
+  readonly timeZone?: string | undefined;
   /**
    * Fires once for local times that daylight saving skips or repeats, unless `cron` matches every
    * hour. By default, only a pattern without `*` or a step in its time of day does so.
    */
-  readonly fixedTimes?: boolean;
+  readonly fixedTimes?: boolean | undefined;
   /** An interval of at least 1 s. The first due time is one interval after the creation. */
-  readonly every?: Duration;
+  readonly every?: Duration | undefined;
   /** Makes the due times of `every` its multiples since 1970. Needs feature level 5. */
-  readonly aligned?: boolean;
+  readonly aligned?: boolean | undefined;
   /** A single due time: a date, RFC 3339, or milliseconds since 1970. */
-  readonly at?: Date | string | number;
+  readonly at?: Date | string | number | undefined;
   /** Which missed due times fire: none, the latest one (default), or all. */
-  readonly catchUp?: ScheduleInfo["catchUp"];
+  readonly catchUp?: ScheduleInfo["catchUp"] | undefined;
   /**
    * `"skip"` does not fire while the last firing's task, session or run is unfinished, and
    * `"coalesce"` while its task has not begun. Default `"allow"`.
    */
-  readonly overlap?: "allow" | "skip" | "coalesce";
+  readonly overlap?: "allow" | "skip" | "coalesce" | undefined;
   /** Also fires now, if the schedule is new or its timing changes. */
-  readonly immediately?: boolean;
+  readonly immediately?: boolean | undefined;
   /** Counts the due times from now and drops missed ones, as if the timing had changed. */
-  readonly restart?: boolean;
+  readonly restart?: boolean | undefined;
   /** A placeholder in the value. Its first occurrence is replaced by the due time, in RFC 3339. */
-  readonly placeholder?: string;
+  readonly placeholder?: string | undefined;
   /** The priority of the pushed tasks. Default 0. */
-  readonly priority?: Int64;
+  readonly priority?: Int64 | undefined;
   /** The name of the pushed tasks. */
-  readonly name?: string;
+  readonly name?: string | undefined;
   /** Their metadata. */
-  readonly metadata?: string;
+  readonly metadata?: string | undefined;
   /** Whether they are kept once they are done, as in `push`. */
-  readonly keepDone?: KeepRule;
+  readonly keepDone?: KeepRule | undefined;
   /** Whether they are kept once they are dead, as in `push`. */
-  readonly keepDead?: KeepRule;
+  readonly keepDead?: KeepRule | undefined;
   /** Overrides the queue's `maxDeliveries` for these tasks. */
-  readonly maxDeliveries?: number;
+  readonly maxDeliveries?: number | undefined;
   /** Overrides the queue's `maxLosses` for these tasks. */
-  readonly maxLosses?: number;
+  readonly maxLosses?: number | undefined;
   /** Overrides the worker's `backoff` for these tasks. */
-  readonly backoff?: BackoffOptions;
+  readonly backoff?: BackoffOptions | undefined;
   /**
    * The group of the tasks or runs, so that they run one at a time. For runs it must be the
    * schedule's name, or the `{tag}` in that name.
    */
-  readonly group?: string;
+  readonly group?: string | undefined;
 }
 
 const createNames: NamesOf<ScheduleOptions> = {
@@ -146,7 +146,7 @@ export class Schedules<In, Out = In> {
       ...settings
     } = given;
     const fields = {
-      ...settings,
+      ...present(settings),
       ...profileFields(given),
       ...this.#named(name),
       ...(at === undefined ? {} : { atMs: momentMs(at, "at") }),
@@ -185,7 +185,7 @@ export class Schedules<In, Out = In> {
    */
   async list(options?: ListOptions): Promise<readonly ScheduleInfo[]> {
     const { signal, ...page } = optionsOf(options, listNames, "list");
-    const request = { ...page, ...this.#target };
+    const request = { ...present(page), ...this.#target };
     return (await this.#caller.call("schedule.list", request, { signal })).schedules;
   }
 

@@ -69,9 +69,9 @@ import { Workflows } from "./workflows/workflows.ts";
 /** Options of every client, however it is connected. */
 export interface TrubaOptions {
   /** The time limit of a call over all its attempts, in addition to its `wait`. Default 30 s. */
-  readonly timeout?: Duration;
+  readonly timeout?: Duration | undefined;
   /** The package `@opentelemetry/api`, for one trace per task and session. Default: no spans. */
-  readonly opentelemetry?: OpenTelemetry;
+  readonly opentelemetry?: OpenTelemetry | undefined;
 }
 
 export const trubaNames: NamesOf<TrubaOptions> = { timeout: true, opentelemetry: true };
@@ -230,7 +230,7 @@ export class Truba implements AsyncDisposable {
    */
   async schedules(options?: ListOptions): Promise<readonly ScheduleInfo[]> {
     const { signal, ...request } = optionsOf(options, listNames, "schedules");
-    return (await this.#caller.call("schedule.list", request, { signal })).schedules;
+    return (await this.#caller.call("schedule.list", present(request), { signal })).schedules;
   }
 
   /**
@@ -269,7 +269,7 @@ export class Truba implements AsyncDisposable {
    */
   async documents(options?: ListOptions): Promise<readonly string[]> {
     const { signal, ...request } = optionsOf(options, listNames, "documents");
-    return (await this.#caller.call("doc.list", request, { signal })).names;
+    return (await this.#caller.call("doc.list", present(request), { signal })).names;
   }
 
   /**

@@ -16,13 +16,13 @@ import { consoleOf, respBackend } from "./console.ts";
 /** Options of `connect`. */
 export interface ConnectOptions extends TrubaOptions {
   /** The access token, if the node requires one. */
-  readonly token?: string;
+  readonly token?: string | undefined;
   /** Enables TLS. `true` trusts the CA certificates that Node.js trusts by default. */
-  readonly tls?: true | TlsTrust;
+  readonly tls?: true | TlsTrust | undefined;
   /** The connection's name in the node's client list. Printable ASCII without spaces. */
-  readonly name?: string;
+  readonly name?: string | undefined;
   /** Whether to discover the cluster's other nodes and fail over to them. Default true. */
-  readonly discover?: boolean;
+  readonly discover?: boolean | undefined;
 }
 
 const connectNames: NamesOf<ConnectOptions> = {

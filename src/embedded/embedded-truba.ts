@@ -8,17 +8,17 @@ import { Truba, type TrubaOptions } from "../client/truba.ts";
 /** Options of `listen`. */
 export interface ListenOptions {
   /** The port for HTTP and the console; 0 picks a free port. Default 8080. */
-  readonly port?: number;
+  readonly port?: number | undefined;
   /** The port for `connect`, the CLI and Redis clients; 0 picks a free port. Default: none. */
-  readonly clientPort?: number;
+  readonly clientPort?: number | undefined;
   /** The address to listen on. A non-loopback address requires `tokens`. Default `127.0.0.1`. */
-  readonly host?: string;
+  readonly host?: string | undefined;
   /** The accepted tokens, as `truba token` prints them. Default: all clients have full access. */
-  readonly tokens?: readonly ListenToken[];
+  readonly tokens?: readonly ListenToken[] | undefined;
   /** Other web origins that may call the HTTP API, such as `https://app.example`. */
-  readonly httpOrigins?: readonly string[];
+  readonly httpOrigins?: readonly string[] | undefined;
   /** Allows listening on a non-loopback address without `tokens`. */
-  readonly insecure?: boolean;
+  readonly insecure?: boolean | undefined;
 }
 
 /** An access token that `listen` accepts, in the form that `truba token` prints. */

@@ -61,13 +61,13 @@ export interface OpenOptions extends TrubaOptions {
    * and another takes over when it ends. `"client"` never runs the node, and waits up to `timeout`
    * for a process that does. Default false.
    */
-  readonly shared?: boolean | "client";
+  readonly shared?: boolean | "client" | undefined;
   /**
    * The session kinds to configure, from `session()`. A previously configured kind that is omitted
    * stops accepting new sessions, unless a client created it or `shared` is set. Default:
    * unchanged.
    */
-  readonly sessions?: readonly SessionKind[];
+  readonly sessions?: readonly SessionKind[] | undefined;
   /**
    * Backs up the database continuously, to `s3://BUCKET/PREFIX` or a directory. A slow or absent
    * store never stops writes. Not for a PostgreSQL log. Default: none.
@@ -85,43 +85,43 @@ export interface OpenOptions extends TrubaOptions {
    */
   readonly log?: string | LogConnection | undefined;
   /** The schema that holds a PostgreSQL log. Default `truba`. */
-  readonly logSchema?: string;
+  readonly logSchema?: string | undefined;
   /** Declares that PostgreSQL's commits are durable even with `fsync` or `full_page_writes` off. */
-  readonly logDurableStorage?: boolean;
+  readonly logDurableStorage?: boolean | undefined;
   /**
    * With a PostgreSQL log: an instance that is silent this long counts as dead, and its leases and
    * sessions are reserved or released. 1 s to 1 day. Default 10 s.
    */
-  readonly deadAfter?: Duration;
+  readonly deadAfter?: Duration | undefined;
   /** Enables documents with a PostgreSQL log. They are stored in this instance's directory. */
-  readonly documents?: { readonly keep: "disk" };
+  readonly documents?: { readonly keep: "disk" } | undefined;
   /** The number of partitions, 1 to 1,024. It cannot change for an existing database. Default 4. */
-  readonly partitions?: number;
+  readonly partitions?: number | undefined;
   /** The size of a log segment in bytes, from 16 MiB to 1 GiB. Default 16 MiB. */
-  readonly segmentBytes?: number;
+  readonly segmentBytes?: number | undefined;
   /**
    * The disk space in bytes that new data must leave free, so that a full disk can still be
    * drained. Default 256 MiB, or an eighth of a small disk.
    */
-  readonly diskReserveBytes?: number;
+  readonly diskReserveBytes?: number | undefined;
   /** How long to wait if the directory or its archive is in use, as in a rolling update. Default 0. */
-  readonly waitForData?: Duration;
+  readonly waitForData?: Duration | undefined;
   /**
    * The memory in bytes for the request ids of the last ten minutes, 1 MiB to 64 GiB. When it is
    * full, writes with a new id wait, and get OVERLOADED after 5 s. Default 512 MiB.
    */
-  readonly requestIdsBytes?: number;
+  readonly requestIdsBytes?: number | undefined;
   /**
    * The memory limit of the database, in bytes or as a size such as `"512MiB"`; at least 16 MiB. At
    * the limit, new data is rejected with MEMORYFULL. Default: 90 % of the container's or machine's
    * memory.
    */
-  readonly maxMemory?: number | string;
+  readonly maxMemory?: number | string | undefined;
   /**
    * Receives the node's log lines; a pino logger works. By default, standard error gets the node's
    * errors, the warnings that need action, and the failures of workers that have no `onError`.
    */
-  readonly logger?: Logger;
+  readonly logger?: Logger | undefined;
 }
 
 /** Options of `open` for an in-memory database. */
@@ -129,5 +129,5 @@ export interface MemoryOptions extends OpenOptions {
   /** Keeps all data in memory. It is lost when the database is closed. */
   readonly memory: true;
   /** The source of time. A `VirtualClock` lets tests skip ahead. Default: the system clock. */
-  readonly clock?: Clock;
+  readonly clock?: Clock | undefined;
 }

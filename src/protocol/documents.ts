@@ -196,11 +196,11 @@ export interface DocumentStatus {
 /** Selects a part of a document's history. */
 export interface HistoryQuery {
   /** The first position, from 1. Default 1. A negative number counts from the end. */
-  readonly from?: number;
+  readonly from?: number | undefined;
   /** At most 1,000; default 100. */
-  readonly count?: number;
-  readonly source?: Source;
-  readonly verdict?: "ok" | "rejected";
+  readonly count?: number | undefined;
+  readonly source?: Source | undefined;
+  readonly verdict?: "ok" | "rejected" | undefined;
 }
 
 /** A page of a document's transactions, in order. */

@@ -1,7 +1,7 @@
 /** Atomic groups and moves whose names have no common tag. */
 import assert from "node:assert/strict";
 import { suite, test, type TestContext } from "node:test";
-import { open, type Truba } from "../../src/index.ts";
+import { open, type Truba, type WorkflowContext } from "../../src/index.ts";
 import { until } from "../support/checks.ts";
 import { ways, world } from "./ways.ts";
 
@@ -37,11 +37,11 @@ suite("an atomic group without a common tag", () => {
       assert.deepEqual([await signUp(here.db, "{shop}"), warnings], [[], []]);
       const errors = await signUp(here.db, "");
       assert.ok(errors.length > 0 && errors.length < 19);
-      assert.match(errors[0].message, remedies);
+      assert.match(String(errors[0]), remedies);
       await until(() => warnings.length > 0);
       assert.equal(warnings.length, 1);
-      assert.match(warnings[0], /by chance: "user:\d+" and "emails"/);
-      assert.match(warnings[0], remedies);
+      assert.match(String(warnings[0]), /by chance: "user:\d+" and "emails"/);
+      assert.match(String(warnings[0]), remedies);
     });
 
   test("does not warn with one partition", async (t) => {
@@ -56,7 +56,7 @@ suite("an atomic group without a common tag", () => {
       await using here = await world("in process");
       const flows = here.db.workflows("sign-up");
       flows.work(async (ctx, tag) => {
-        const write = (scope, user: number) =>
+        const write = (scope: WorkflowContext, user: number) =>
           scope
             .atomic(`user ${user}`, (group) => {
               group.records().set(`${tag}user:${user}`, "signed up");
@@ -71,10 +71,10 @@ suite("an atomic group without a common tag", () => {
         await flows.start("{shop}", { id });
         await flows.result(id);
       }
-      assert.deepEqual(warnings, []);
+      assert.equal(warnings.join(), "");
       await flows.result((await flows.start("")).id);
       assert.equal(warnings.length, 1);
-      assert.match(warnings[0], /by chance: "user:\d" and "latest"/);
+      assert.match(String(warnings[0]), /by chance: "user:\d" and "latest"/);
     });
 });
 

@@ -93,6 +93,6 @@ test("json() warns once for each definition to which a Date is written", async (
   for (const _ of [1, 2]) await db.queue("dated", { schema: json() }).push({ list: [{ at }] });
   await db.workflows("dated", { input: json<Date>() }).start(at);
   assert.equal(warnings().length, 2);
-  assert.match(warnings()[0], /queue "dated": field "at" is a Date.*string.*toISOString/);
-  assert.match(warnings()[1], /workflow "dated": the value is a Date/);
+  assert.match(String(warnings()[0]), /queue "dated": field "at" is a Date.*string.*toISOString/);
+  assert.match(String(warnings()[1]), /workflow "dated": the value is a Date/);
 });

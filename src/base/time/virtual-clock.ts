@@ -31,7 +31,7 @@ interface PendingTimer {
 /** Options of {@link VirtualClock.until}. */
 export interface UntilOptions {
   /** The limit in real time: milliseconds, or a duration such as `"1m"`. Default 20 s. */
-  readonly timeout?: number | string;
+  readonly timeout?: number | string | undefined;
 }
 
 /** After this many idle event loop turns, all pending work is considered finished. */

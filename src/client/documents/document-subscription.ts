@@ -15,7 +15,7 @@ import type { NamesOf } from "../options.ts";
 /** Options of `subscribe`. */
 export interface DocumentSubscribeOptions {
   /** Ends the iteration, without an error. */
-  readonly signal?: AbortSignal;
+  readonly signal?: AbortSignal | undefined;
 }
 
 export const subscribeNames: NamesOf<DocumentSubscribeOptions> = { signal: true };

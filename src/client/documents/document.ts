@@ -46,7 +46,7 @@ export interface DocumentGetOptions {
    * A number of transactions, or a time: a Date, text such as `2026-01-31T12:00:00Z`, or
    * milliseconds since 1970 (12 digits or more). Default: now.
    */
-  readonly at?: number | Date | string;
+  readonly at?: number | Date | string | undefined;
 }
 
 const getNames: NamesOf<DocumentGetOptions & CallLimits> = { at: true, ...limitNames };
@@ -57,11 +57,11 @@ export interface DocumentChangeOptions {
    * `durable`: on disk, but patches of other nodes may still precede it and change its verdict.
    * `final`: nothing can precede it any more. Default `"durable"`.
    */
-  readonly until?: "durable" | "final";
+  readonly until?: "durable" | "final" | undefined;
   /** The required hash (else HASHCONFLICT); `*` = the document must exist, `none` = must not. */
-  readonly ifHash?: string;
+  readonly ifHash?: string | undefined;
   /** Reports the result, with the document as `text`, and changes nothing. */
-  readonly dryRun?: boolean;
+  readonly dryRun?: boolean | undefined;
   /**
    * Makes the change take effect once across calls and processes. It is scoped to the document. A
    * repeat within ten minutes returns the first transaction with its current verdict, and no
@@ -177,7 +177,7 @@ export class SharedDocument<In, Out = In> {
    */
   async history(query?: HistoryQuery & CallLimits): Promise<HistoryPage> {
     const { signal, ...rest } = optionsOf(query, historyNames, "history");
-    const request = { document: this.name, ...rest };
+    const request = { document: this.name, ...present(rest) };
     return withoutLibraryIds(await this.#parts.caller.call("doc.history", request, { signal }));
   }
 

@@ -13,11 +13,11 @@ import { clientTimeoutMs, Truba, trubaNames, type TrubaOptions } from "../truba.
 /** Options of `connect` in a browser. */
 export interface HttpConnectOptions extends TrubaOptions {
   /** The access token, if the node requires one. */
-  readonly token?: string;
+  readonly token?: string | undefined;
   /** Replaces the global `fetch`. */
-  readonly fetch?: Fetch;
+  readonly fetch?: Fetch | undefined;
   /** Whether to learn the other nodes of the cluster, and to fail over to them. Default true. */
-  readonly discover?: boolean;
+  readonly discover?: boolean | undefined;
 }
 
 const connectNames: NamesOf<HttpConnectOptions> = {

@@ -9,29 +9,29 @@ import type { Task } from "./task.ts";
 /** Options of `workBatches`. */
 export interface BatchOptions<Out = unknown> {
   /** The maximum number of tasks in one call. Default 100. */
-  readonly size?: number;
+  readonly size?: number | undefined;
   /** How long a call that is not full waits for more tasks. Default 100 ms. */
-  readonly wait?: Duration;
+  readonly wait?: Duration | undefined;
   /** The maximum number of calls at a time. Times `size`, it may be up to 10,000. Default 1. */
-  readonly concurrency?: number;
+  readonly concurrency?: number | undefined;
   /** After a call has run this long, its signal aborts and its tasks back off. Default: no limit. */
-  readonly timeout?: Duration;
+  readonly timeout?: Duration | undefined;
   /** As in `work`. */
-  readonly name?: string;
+  readonly name?: string | undefined;
   /** As in `work`. Leases are also extended while the tasks wait for their call. */
-  readonly lease?: Duration;
+  readonly lease?: Duration | undefined;
   /** As in `work`. */
-  readonly detached?: boolean;
+  readonly detached?: boolean | undefined;
   /** As in `work`. */
-  readonly isolate?: boolean;
+  readonly isolate?: boolean | undefined;
   /** As in `work`. Each task has its own delay. */
-  readonly backoff?: BackoffOptions;
+  readonly backoff?: BackoffOptions | undefined;
   /** Stops the worker: it takes no more tasks, and finishes those that it holds. */
-  readonly signal?: AbortSignal;
+  readonly signal?: AbortSignal | undefined;
   /** As in `work`. It is called for each task that fails. */
-  readonly onError?: (error: unknown, task: Task<Out> | undefined) => void;
+  readonly onError?: ((error: unknown, task: Task<Out> | undefined) => void) | undefined;
   /** As in `work`. It gets one task at a time. */
-  readonly onDead?: DeadTaskHandler<Out>;
+  readonly onDead?: DeadTaskHandler<Out> | undefined;
 }
 
 export const batchNames: NamesOf<BatchOptions> = {

@@ -16,11 +16,11 @@ export interface ConsumeOptions {
    * The most tasks that this consumer holds, unsettled ones included. Default 16, of which it
    * prefetches only those that a default worker would, and none once the loop has proved slow.
    */
-  readonly prefetch?: number;
+  readonly prefetch?: number | undefined;
   /** The lease duration of each task. Default: the queue's. */
-  readonly lease?: Duration;
+  readonly lease?: Duration | undefined;
   /** Ends the iteration, without an error. */
-  readonly signal?: AbortSignal;
+  readonly signal?: AbortSignal | undefined;
 }
 
 export const consumeNames: NamesOf<ConsumeOptions> = { prefetch: true, lease: true, signal: true };

@@ -13,9 +13,9 @@ export type DedupRule = {
   /** How long the id stays taken, even after its task's end; `"pending"`: until it ends or dies. */
   readonly for: Duration | "pending";
   /** If the id is taken, its time `for` starts again. With `replace`, only if a task is replaced. */
-  readonly extend?: boolean;
+  readonly extend?: boolean | undefined;
   /** If a delayed task has the id, it is cancelled, and this task is added. */
-  readonly replace?: boolean;
+  readonly replace?: boolean | undefined;
 };
 
 const ruleNames: NamesOf<DedupRule> = {

@@ -13,7 +13,7 @@ export const waitMs = 25_000;
 /** Options of `events`. */
 export interface EventsOptions {
   /** Start after the event with this number; 0 = start with the oldest retained event. */
-  readonly after?: number;
+  readonly after?: number | undefined;
   /** Ends the iteration, without an error. */
   readonly signal?: AbortSignal | undefined;
 }

@@ -27,55 +27,55 @@ export type KeepRule = boolean | { readonly for?: Duration; readonly count?: num
 /** Options of a push in an atomic group. */
 export type TaskOptions = {
   /** What kind of task this is, up to 128 bytes. Unlike a key, many tasks may share it. */
-  readonly name?: string;
+  readonly name?: string | undefined;
   /** Any text of up to 2 KiB, which consumers and lists receive with the task. */
-  readonly metadata?: string;
+  readonly metadata?: string | undefined;
   /** Whether it is kept once it is done. Default: by the queue's `keepValues`, without its key. */
-  readonly keepDone?: KeepRule;
+  readonly keepDone?: KeepRule | undefined;
   /** Whether it is kept once it is dead. Default: it is kept, without its key. */
-  readonly keepDead?: KeepRule;
+  readonly keepDead?: KeepRule | undefined;
   /** Overrides the queue's `maxDeliveries` for this task; 0 = unlimited. */
-  readonly maxDeliveries?: number;
+  readonly maxDeliveries?: number | undefined;
   /** Overrides the worker's `backoff`, and also delays a `nack` that has no `delay`. */
-  readonly backoff?: BackoffOptions;
+  readonly backoff?: BackoffOptions | undefined;
   /** A queue without priorities accepts only 0 (else PRIORITYOUTOFRANGE). Default 0. */
-  readonly priority?: Int64;
+  readonly priority?: Int64 | undefined;
   /** How long to wait before the task can be delivered. */
-  readonly delay?: Duration;
+  readonly delay?: Duration | undefined;
   /**
    * A time instead of `delay`: a Date, RFC 3339 text or milliseconds since 1970. A time in the past
    * is due immediately.
    */
-  readonly at?: Date | string | number;
+  readonly at?: Date | string | number | undefined;
   /**
    * The task is dropped this long after the push, unless a consumer holds it then. So it must be
    * longer than the wait for `delay` or `at`.
    */
-  readonly expiry?: Duration;
+  readonly expiry?: Duration | undefined;
   /**
    * A second push with this id adds nothing and returns the first task. The id lasts for the
    * queue's window, unless it has a `dedupRule`.
    */
-  readonly dedup?: string;
+  readonly dedup?: string | undefined;
   /** How long the `dedup` id stays in use, and what a second push does. Not for `pushMany`. */
-  readonly dedupRule?: DedupRule;
+  readonly dedupRule?: DedupRule | undefined;
   /**
    * Your identifier for the task, up to 1 KiB. It is unique in the queue until the task ends or
    * dies, and while its `keepDone` or `keepDead` keeps it. Not for `pushMany`.
    */
-  readonly key?: string;
+  readonly key?: string | undefined;
   /**
    * If a task has this key, `"keep"` adds nothing and returns that task. `"replace"` cancels it; if
    * it is leased, the new task waits for its end instead. Default `"keep"`.
    */
-  readonly ifExists?: "keep" | "replace";
+  readonly ifExists?: "keep" | "replace" | undefined;
   /**
    * A group name of up to 128 bytes. Groups take turns. A group's tasks are delivered in order and
    * one at a time, unless the queue has a `groupConcurrency`.
    */
-  readonly group?: string;
+  readonly group?: string | undefined;
   /** A W3C trace context, passed along with each delivery. */
-  readonly traceparent?: string;
+  readonly traceparent?: string | undefined;
 };
 
 export const taskNames: NamesOf<TaskOptions> = {
@@ -106,9 +106,9 @@ export const pushNames: NamesOf<PushOptions & InTransaction> = {
 /** Options of `pop`. */
 export interface PopOptions extends CallLimits {
   /** How long to wait for a task. Default: return immediately. */
-  readonly wait?: Duration;
+  readonly wait?: Duration | undefined;
   /** The lease duration. Default: the queue's. */
-  readonly lease?: Duration;
+  readonly lease?: Duration | undefined;
 }
 
 export const popNames: NamesOf<PopOptions> = { wait: true, lease: true, ...limitNames };
@@ -116,12 +116,12 @@ export const popNames: NamesOf<PopOptions> = { wait: true, lease: true, ...limit
 /** Options of `create`. */
 export interface CreateOptions extends WriteOptions {
   /** If false, an existing queue always causes QUEUEEXISTS. Default true. */
-  readonly ifAbsent?: boolean;
+  readonly ifAbsent?: boolean | undefined;
   /**
    * Updates an existing queue to match the definition, including defaults. Tasks are kept. Default
    * false.
    */
-  readonly alter?: boolean;
+  readonly alter?: boolean | undefined;
 }
 
 export const createNames: NamesOf<CreateOptions> = { ifAbsent: true, alter: true, ...writeNames };
@@ -129,7 +129,7 @@ export const createNames: NamesOf<CreateOptions> = { ifAbsent: true, alter: true
 /** Options of `cancel`. */
 export interface CancelTaskOptions extends WriteOptions {
   /** Only if the task is in this state now. Of a key's tasks, only the one in this state. */
-  readonly state?: TaskState | "done";
+  readonly state?: TaskState | "done" | undefined;
 }
 
 /** Options of `move`. Omitted settings stay unchanged; `delay: 0` ends the task's delay. */
@@ -138,15 +138,15 @@ export interface MoveOptions extends WriteOptions, TaskChanges {}
 /** Options of a move in an atomic group. */
 export type TaskChanges = {
   /** Only if the task is in this state now; otherwise NOTASK. */
-  readonly state?: "waiting" | "delayed" | "dead";
-  /** Another queue with the same `{tag}`, by its name or definition. */
-  readonly to?: string | { readonly name: string };
+  readonly state?: "waiting" | "delayed" | "dead" | undefined;
+  /** Another queue, by its name or definition. With several partitions it needs the same `{tag}`. */
+  readonly to?: string | { readonly name: string } | undefined;
   /** The task's new priority. */
-  readonly priority?: Int64;
+  readonly priority?: Int64 | undefined;
   /** Its new delay, from now; 0 ends a delay. */
-  readonly delay?: Duration;
+  readonly delay?: Duration | undefined;
   /** A time instead of `delay`: a Date, RFC 3339 text or milliseconds since 1970. */
-  readonly at?: Date | string | number;
+  readonly at?: Date | string | number | undefined;
 };
 
 export const changeNames: NamesOf<TaskChanges> = {
@@ -161,13 +161,13 @@ export const moveNames: NamesOf<MoveOptions> = { ...changeNames, ...writeNames }
 /** Options of `revive`. At most one of `task`, `key` and `match` selects tasks; the default is all. */
 export interface ReviveOptions extends WriteOptions {
   /** Only the task with this number. */
-  readonly task?: number;
+  readonly task?: number | undefined;
   /** Only the newest dead task with this key. */
-  readonly key?: string;
+  readonly key?: string | undefined;
   /** Only the tasks that `peek` finds with this text. */
-  readonly match?: string;
+  readonly match?: string | undefined;
   /** Keeps the count of deliveries, so that a task at its limit gets one more attempt. */
-  readonly keepDeliveries?: boolean;
+  readonly keepDeliveries?: boolean | undefined;
 }
 
 export const reviveNames: NamesOf<ReviveOptions> = {
@@ -181,28 +181,28 @@ export const reviveNames: NamesOf<ReviveOptions> = {
 /** Options of `peek`. */
 export interface PeekOptions<State = TaskState> extends CallLimits {
   /** The maximum number of tasks, 1 to 1,000. Default 10. */
-  readonly count?: number;
+  readonly count?: number | undefined;
   /**
    * Only tasks in this state, which may also be `"done"` (if those are kept) or `"any"`. Default:
    * the tasks that would be delivered next; with `match`, any.
    */
-  readonly state?: State;
+  readonly state?: State | undefined;
   /** Start after the task with this number. */
-  readonly after?: number;
+  readonly after?: number | undefined;
   /** Lists the highest task numbers first. */
-  readonly newest?: boolean;
+  readonly newest?: boolean | undefined;
 }
 
 /** Options of a `peek` that searches. */
 export interface SearchOptions extends PeekOptions<TaskState | "done" | "any"> {
   /** Only tasks with this text in their name, payload, key, group, result or errors. Case matters. */
-  readonly match?: string;
+  readonly match?: string | undefined;
   /** Lists by task number, and skips this many tasks without reading them. Not with `match`. */
-  readonly offset?: number;
+  readonly offset?: number | undefined;
   /** Only the waiting tasks with a priority other than 0, or if false only the others. */
-  readonly hasPriority?: boolean;
+  readonly hasPriority?: boolean | undefined;
   /** Truncates payloads and results, so that they may no longer fit their schema. */
-  readonly previewBytes?: number;
+  readonly previewBytes?: number | undefined;
 }
 
 export const peekNames: NamesOf<SearchOptions> = {

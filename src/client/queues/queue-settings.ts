@@ -9,15 +9,15 @@ import type { SchemaOrNone } from "../values.ts";
  */
 export interface Rate {
   readonly max: number;
-  readonly per?: Duration;
+  readonly per?: Duration | undefined;
 }
 
 /** Limits for the dead tasks of a queue. Those that died first are removed. Give one or both. */
 export interface KeepDead {
   /** How long a task is kept after its death. Default: no limit. */
-  readonly for?: Duration;
+  readonly for?: Duration | undefined;
   /** How many dead tasks are kept. Default: no limit. */
-  readonly count?: number;
+  readonly count?: number | undefined;
 }
 
 /** Settings of a queue, for `queue`. */
@@ -33,81 +33,81 @@ export interface QueueOptions<
    * The allowed priorities: any signed 64-bit number, or a range. An existing queue gains them by
    * `create({ alter: true })`. Default: none, so FIFO.
    */
-  readonly priorities?: "any" | { readonly min: Int64; readonly max: Int64 };
+  readonly priorities?: "any" | { readonly min: Int64; readonly max: Int64 } | undefined;
   /**
    * Whether the `"lowest"` or `"highest"` priority goes first. Tasks of equal priority go in push
    * order. Default `"lowest"`.
    */
-  readonly order?: QueueOrder;
+  readonly order?: QueueOrder | undefined;
   /** The maximum number of waiting, delayed and leased tasks (QUEUEFULL). Default: no limit. */
-  readonly maxSize?: number;
+  readonly maxSize?: number | undefined;
   /** The maximum size of a task, in bytes (PAYLOADTOOLARGE). Default 1 MiB. */
-  readonly maxPayload?: number;
+  readonly maxPayload?: number | undefined;
   /** How long a consumer may hold a task, at least 100 ms. Default 30 s. */
-  readonly lease?: Duration;
+  readonly lease?: Duration | undefined;
   /** The number of deliveries after which a task is dead; 0 = unlimited. Default 20. */
-  readonly maxDeliveries?: number;
+  readonly maxDeliveries?: number | undefined;
   /**
    * How often a task may lose its worker or lease without using up an attempt. The next loss makes
    * it dead. Default: each counts towards `maxDeliveries`.
    */
-  readonly maxLosses?: number;
+  readonly maxLosses?: number | undefined;
   /**
    * Removes the oldest dead tasks, as with `{ for: "7d", count: 1000 }`. Not with `deadLetter`.
    * Default: all stay.
    */
-  readonly keepDead?: KeepDead;
+  readonly keepDead?: KeepDead | undefined;
   /**
    * The queue that dead tasks move to, in the same log entry. `true` = `{name}.dead`, on the same
    * partition. Default: dead tasks stay.
    */
-  readonly deadLetter?: string | true;
+  readonly deadLetter?: string | true | undefined;
   /** How long the dedup id of a push is remembered. Default 5 min. */
-  readonly dedupWindow?: Duration;
+  readonly dedupWindow?: Duration | undefined;
   /** The maximum number of tasks leased at a time, across all consumers. Default: no limit. */
-  readonly concurrency?: number;
+  readonly concurrency?: number | undefined;
   /**
    * The maximum number of tasks of one `group` that are leased at a time. A delayed or failed task
    * then does not block its group. Default: one at a time, strictly in push order.
    *
    * It needs feature level 5, and cannot be added or removed while grouped tasks are unfinished.
    */
-  readonly groupConcurrency?: number;
+  readonly groupConcurrency?: number | undefined;
   /** The maximum number of deliveries per period, across all consumers. Default: no limit. */
-  readonly rate?: Rate;
+  readonly rate?: Rate | undefined;
   /** How long events and results are kept, 1 s to 30 days. Default: none; 1 h with `result`. */
-  readonly keep?: Duration;
+  readonly keep?: Duration | undefined;
   /** Keeps done tasks with their values, for `keep`, which then defaults to 1 h. Default false. */
-  readonly keepValues?: boolean;
+  readonly keepValues?: boolean | undefined;
   /**
    * How many of the newest events and results are kept, besides those of kept done tasks. From 2 to
    * a million, which is the default.
    */
-  readonly maxEvents?: number;
+  readonly maxEvents?: number | undefined;
 }
 
 /** The settings that `alter` may change; `undefined` keeps a setting, `null` removes it. */
 export interface QueueChanges {
   /** They must include those that the queue has, which for a FIFO queue is 0. */
-  readonly priorities?: "any" | { readonly min: Int64; readonly max: Int64 };
+  readonly priorities?: "any" | { readonly min: Int64; readonly max: Int64 } | undefined;
   /** Only for a FIFO queue that gains `priorities`. */
-  readonly order?: QueueOrder;
-  readonly maxSize?: number | null;
-  readonly maxPayload?: number | null;
-  readonly lease?: Duration;
-  readonly maxDeliveries?: number;
-  readonly deadLetter?: string | null;
-  readonly dedupWindow?: Duration;
-  readonly concurrency?: number | null;
+  readonly order?: QueueOrder | undefined;
+  readonly maxSize?: number | null | undefined;
+  readonly maxPayload?: number | null | undefined;
+  readonly lease?: Duration | undefined;
+  readonly maxDeliveries?: number | undefined;
+  readonly deadLetter?: string | null | undefined;
+  readonly dedupWindow?: Duration | undefined;
+  readonly concurrency?: number | null | undefined;
   /** It cannot be added or removed while grouped tasks are unfinished. */
-  readonly groupConcurrency?: number | null;
-  readonly rate?: Rate | null;
-  readonly keep?: Duration | null;
-  readonly keepValues?: boolean;
-  readonly maxEvents?: number | null;
-  readonly maxLosses?: number | null;
+  readonly groupConcurrency?: number | null | undefined;
+  readonly rate?: Rate | null | undefined;
+  readonly keep?: Duration | null | undefined;
+  readonly keepValues?: boolean | undefined;
+  readonly maxEvents?: number | null | undefined;
+  readonly maxLosses?: number | null | undefined;
   /** Replaces both limits. */
-  readonly keepDead?: KeepDead | null;
+  readonly keepDead?: KeepDead | null | undefined;
   /** Set it to false once no worker has that hook any more, so that `keepDead` spares no task. */
-  readonly onDead?: boolean;
+  readonly onDead?: boolean | undefined;
 }

@@ -17,7 +17,7 @@ import { progressOf } from "./seen-task.ts";
 /** Options of `result`. */
 export interface ResultOptions extends CallLimits {
   /** Called with the current progress, if any, and on each change. */
-  readonly onProgress?: (progress: unknown) => void;
+  readonly onProgress?: ((progress: unknown) => void) | undefined;
 }
 
 type TaskReport = ResponseOf<"queue.task">;

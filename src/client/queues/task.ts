@@ -21,13 +21,13 @@ import { traitsOf } from "../error-traits.ts";
 /** Options of `nack`. */
 export interface NackOptions {
   /** How long to wait before redelivery. Default: the task's own `backoff`, or no delay. */
-  readonly delay?: Duration;
+  readonly delay?: Duration | undefined;
   /** Why it failed, as text or an error. The task keeps it, with the error's stack. */
   readonly reason?: unknown;
   /** Marks the task dead immediately, with no further deliveries. */
-  readonly dead?: boolean;
+  readonly dead?: boolean | undefined;
   /** Does not count this delivery, for example because a service that the task needs is down. */
-  readonly uncounted?: boolean;
+  readonly uncounted?: boolean | undefined;
 }
 
 const nackNames: NamesOf<NackOptions> = {
@@ -42,7 +42,7 @@ export interface TaskUpdate {
   /** As in `push`: it must fit the queue's schema. */
   readonly value?: unknown;
   /** Any text of up to 2 KiB. */
-  readonly metadata?: string;
+  readonly metadata?: string | undefined;
 }
 
 const updateNames: NamesOf<TaskUpdate> = { value: "nullable", metadata: true };
@@ -55,24 +55,19 @@ export interface AckOptions<Result = unknown> {
 
 export const ackNames: NamesOf<AckOptions> = { result: "nullable" };
 
-/** A `TaskHandler` that returns nothing or a {@link TaskResult}. */
-export type ResultHandler<Out, Wanted, Given = never> = (
-  task: Task<Out, Wanted>,
-  context: HandlerContext,
-) =>
-  | Wanted
-  | void
-  | PromiseLike<Wanted | void>
-  | IfFitting<Awaited<Given>, Wanted | void | Extract<Widened<Wanted>, Awaited<Given>>, Given>;
+/**
+ * A `TaskHandler` that returns nothing or a {@link TaskResult}. The first form keeps the literal
+ * types of an inline handler. The second lets the compiler infer `Given` as a union of objects.
+ */
+export type ResultHandler<Out, Wanted, Given = never> =
+  | Returning<
+      Out,
+      Wanted,
+      Wanted | void | PromiseLike<Wanted | void> | IfFitting<Awaited<Given>, Wanted | void, Given>
+    >
+  | IfFitting<Awaited<Given>, Wanted | void, Returning<Out, Wanted, Given>>;
 
-/** TypeScript 5 takes `async () => "sent"` to return any string, so that type must pass too. */
-type Widened<T> = T extends string
-  ? string
-  : T extends number
-    ? number
-    : T extends boolean
-      ? boolean
-      : never;
+type Returning<Out, Wanted, Result> = (task: Task<Out, Wanted>, context: HandlerContext) => Result;
 
 /** How the tasks of a queue are decoded and their results encoded. */
 export interface TaskCodecs<Out> {

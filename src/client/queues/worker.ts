@@ -34,32 +34,32 @@ export interface WorkOptions<Out = unknown, DeadOut = Out> {
    * Stops this process's earlier worker of the same name, as a hot reload needs. The console shows
    * it among the queue's workers.
    */
-  readonly name?: string;
+  readonly name?: string | undefined;
   /** The maximum number of handlers running at a time. Default 1. */
-  readonly concurrency?: number;
+  readonly concurrency?: number | undefined;
   /**
    * The maximum number of tasks held, including running ones; at least `concurrency`. Only first
    * deliveries are prefetched. Default: `concurrency`; up to 256 while the handlers are quick.
    */
-  readonly prefetch?: number;
+  readonly prefetch?: number | undefined;
   /** The length of a lease, which is extended while the handler runs. Default: the queue's. */
-  readonly lease?: Duration;
+  readonly lease?: Duration | undefined;
   /**
    * A running task stays with this worker until its lease ends, even if the connection is lost. So
    * after a crash or `close`, it returns only then. Default false. It needs feature level 4.
    */
-  readonly detached?: boolean;
+  readonly detached?: boolean | undefined;
   /** Whether a task that keeps losing its worker runs alone, to spare the others. Default true. */
-  readonly isolate?: boolean;
+  readonly isolate?: boolean | undefined;
   /**
    * After this time the handler's signal aborts and the task backs off. A handler that ignores its
    * signal keeps running beside the next one, and a warning is logged. Default: no limit.
    */
-  readonly timeout?: Duration;
+  readonly timeout?: Duration | undefined;
   /** The retry delay, doubled per delivery, minus up to 50% jitter. Default 1 s to 5 min. */
-  readonly backoff?: BackoffOptions;
+  readonly backoff?: BackoffOptions | undefined;
   /** Stops the worker: it takes no more tasks and finishes the running ones. */
-  readonly signal?: AbortSignal;
+  readonly signal?: AbortSignal | undefined;
   /**
    * Receives handler errors, failed settlements, the error of a full node that delays a result, and
    * the error that ended the worker. Without it they are logged (`logger` of `open`, else the
@@ -68,7 +68,7 @@ export interface WorkOptions<Out = unknown, DeadOut = Out> {
    * To type its value, declare the parameter, as in `task?: Task<Email>`. A `value` that does not
    * fit the schema throws here too.
    */
-  readonly onError?: (error: unknown, task: Task<Out> | undefined) => void;
+  readonly onError?: ((error: unknown, task: Task<Out> | undefined) => void) | undefined;
   /**
    * Runs at least once for each dead task of the queue, at one worker, also for a task that died in
    * a crash or before this worker started. Default: none.
@@ -76,7 +76,7 @@ export interface WorkOptions<Out = unknown, DeadOut = Out> {
    * It gets the task and its last recorded error. If it throws, it is tried up to five times. Hooks
    * run beside the handlers, with the same `concurrency` and `timeout`. It needs feature level 4.
    */
-  readonly onDead?: DeadTaskHandler<DeadOut>;
+  readonly onDead?: DeadTaskHandler<DeadOut> | undefined;
 }
 
 export const workNames: NamesOf<WorkOptions> = {

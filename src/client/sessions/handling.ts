@@ -19,25 +19,25 @@ import type { ValueCodec } from "../values.ts";
 /** Options of `handle`. Without type arguments, they fit every session kind. */
 export interface HandleOptions<In = never, Out = [In] extends [never] ? unknown : In> {
   /** Stops this process's earlier worker of the same name, as a hot reload needs. */
-  readonly name?: string;
+  readonly name?: string | undefined;
   /** The maximum number of sessions handled at a time. Default 1. */
-  readonly concurrency?: number;
+  readonly concurrency?: number | undefined;
   /**
    * The time limit for one operation. On timeout the handler's signal aborts and the session is
    * stored with back-off. Default: none.
    */
-  readonly timeout?: Duration;
+  readonly timeout?: Duration | undefined;
   /** The retry delay. Default: 1 s, doubled per consecutive failure up to 5 min, with jitter. */
-  readonly backoff?: BackoffOptions;
+  readonly backoff?: BackoffOptions | undefined;
   /** Stops the handling: running steps finish, and their sessions go back uncounted. */
-  readonly signal?: AbortSignal;
+  readonly signal?: AbortSignal | undefined;
   /**
    * Receives handler errors, failed session writes, and the error that ended the handling. Default:
    * they are logged (`logger` of `open`, else the console).
    *
    * To type its records, declare the parameter, as in `session?: Session<Step>`.
    */
-  readonly onError?: (error: unknown, session: Session<In, Out> | undefined) => void;
+  readonly onError?: ((error: unknown, session: Session<In, Out> | undefined) => void) | undefined;
 }
 
 export const handleNames: NamesOf<HandleOptions> = {

@@ -40,8 +40,14 @@ import type { AnyTransaction } from "../queues/transaction-libraries.ts";
 import { unreadable, whenReady, withValue } from "../values.ts";
 
 /** Options of `new`. */
-export interface NewSessionOptions extends WriteOptions, SessionPlace {}
+export interface NewSessionOptions extends WriteOptions {
+  /** Puts the session on the partition of this `{tag}`. 1 to 64 bytes, without braces. */
+  readonly tag?: string | undefined;
+  /** Keeps the session yours after a disconnect, until its kind's `silence` timeout expires. */
+  readonly detached?: boolean | undefined;
+}
 
+// P9: programs assign this to `Json`, so its fields cannot be `undefined`.
 /** Options of `new` in an atomic group. */
 export type SessionPlace = {
   /**
@@ -59,9 +65,9 @@ const newNames: NamesOf<NewSessionOptions> = { ...placeNames, ...writeNames };
 /** Options of `start`. */
 export interface StartOptions {
   /** Puts the session on the partition of this `{tag}`. 1 to 64 bytes, without braces. */
-  readonly tag?: string;
+  readonly tag?: string | undefined;
   /** The delay before the handler receives the session. Default 0. */
-  readonly after?: Duration;
+  readonly after?: Duration | undefined;
 }
 
 export const startNames: NamesOf<StartOptions> = { tag: true, after: true };
@@ -85,25 +91,25 @@ export function signalRequest(
 /** Options of `create`. */
 export interface CreateKindOptions extends WriteOptions {
   /** Updates an existing kind to match the definition, including defaults. Default false. */
-  readonly alter?: boolean;
+  readonly alter?: boolean | undefined;
 }
 
 /** Options of `list`. */
 export interface SessionListOptions extends CallLimits {
   /** Only sessions in this state: `active`, `stored` or `dead`. Default: all. */
-  readonly state?: SessionState;
+  readonly state?: SessionState | undefined;
   /** Only those with this tag. */
-  readonly tag?: string;
+  readonly tag?: string | undefined;
   /** Only those with a `lastError`. */
-  readonly failed?: boolean;
+  readonly failed?: boolean | undefined;
   /** Only those opened before this moment. */
-  readonly createdBefore?: Date;
+  readonly createdBefore?: Date | undefined;
   /** Includes the records. Pages are then limited to 4 MiB, so continue until one is empty. */
-  readonly steps?: boolean;
+  readonly steps?: boolean | undefined;
   /** Start after the session with this id. */
-  readonly after?: string;
+  readonly after?: string | undefined;
   /** The maximum number of sessions, 1 to 1,000. Default 100. */
-  readonly count?: number;
+  readonly count?: number | undefined;
 }
 
 const listNames: NamesOf<SessionListOptions> = {

@@ -24,7 +24,7 @@ export interface AskOptions extends CallLimits {
    * How long to wait for the answer. A question that the run has not taken by then is withdrawn.
    * Default 50 s.
    */
-  readonly timeout?: Duration;
+  readonly timeout?: Duration | undefined;
   /**
    * Asks the question once across calls and processes: until ten minutes after the answer, a repeat
    * gets the same outcome. Default: a new UUID, which UNKNOWNOUTCOME has in `cause.requestId`.

@@ -48,17 +48,17 @@ export interface StepContext<Event = unknown> {
 /** Options of `ctx.step`. Its undo has the same attempts, back-off, timeout and `onExhausted`. */
 export interface StepOptions<Result> {
   /** The maximum number of attempts, 1 to 1,000. Default 10. */
-  readonly attempts?: number;
+  readonly attempts?: number | undefined;
   /** The delay after a failed attempt, doubled each time, with jitter. Default 1 s to 5 min. */
-  readonly backoff?: BackoffOptions;
+  readonly backoff?: BackoffOptions | undefined;
   /** Whether the last failed attempt throws, or fails the run. Default: as in the workflow. */
-  readonly onExhausted?: OnExhausted;
+  readonly onExhausted?: OnExhausted | undefined;
   /** The time limit of one attempt, after which it fails and its signal aborts. Default: none. */
-  readonly timeout?: Duration;
+  readonly timeout?: Duration | undefined;
   /** Compensates for the completed step, in a stopped scope, in `rollback` and after a cancel. */
-  readonly undo?: (result: Result, step: StepContext) => unknown;
+  readonly undo?: ((result: Result, step: StepContext) => unknown) | undefined;
   /** How long a stop waits for the step if it ignores its signal. Default: as in its scope. */
-  readonly grace?: Duration;
+  readonly grace?: Duration | undefined;
 }
 
 /** Options of a step whose undo can do without its result. */
@@ -74,38 +74,38 @@ export interface UnfinishedStepOptions<Result> extends StepOptions<Result | unde
 /** Options of `ctx.child`. */
 export interface ChildOptions<Result> {
   /** Compensates for the finished child. It runs as a step of the parent. */
-  readonly undo?: (result: Result, step: StepContext) => unknown;
+  readonly undo?: ((result: Result, step: StepContext) => unknown) | undefined;
 }
 
 /** Options of `ctx.task`. */
 export interface TaskCallOptions<Result> {
   /** The task's `name`, for its consumers and for lists. Default: none. */
-  readonly name?: string;
+  readonly name?: string | undefined;
   /** The task's `metadata`: any text of up to 2 KiB. */
-  readonly metadata?: string;
+  readonly metadata?: string | undefined;
   /** Overrides the queue's `maxDeliveries` for this task; 0 = unlimited. */
-  readonly maxDeliveries?: number;
+  readonly maxDeliveries?: number | undefined;
   /** Overrides the `backoff` of the queue's workers. */
-  readonly backoff?: BackoffOptions;
+  readonly backoff?: BackoffOptions | undefined;
   /** Whether a task that dies of its failures throws, or fails the run. Default: as in the workflow. */
-  readonly onExhausted?: OnExhausted;
+  readonly onExhausted?: OnExhausted | undefined;
   /** The task's priority. Default 0. */
-  readonly priority?: Int64;
+  readonly priority?: Int64 | undefined;
   /** A group's tasks are delivered in order, one at a time. */
-  readonly group?: string;
+  readonly group?: string | undefined;
   /** How long to wait before the task can be delivered. */
-  readonly delay?: Duration;
+  readonly delay?: Duration | undefined;
   /** A time instead of `delay`: a Date, RFC 3339 text or milliseconds since 1970. */
-  readonly at?: Date | string | number;
+  readonly at?: Date | string | number | undefined;
   /**
    * The task is dropped this long after the push, unless a consumer holds it then. So it must be
    * longer than the wait for `delay` or `at`.
    */
-  readonly expiry?: Duration;
+  readonly expiry?: Duration | undefined;
   /** Compensates for the finished task. It runs as a step of the run. */
-  readonly undo?: (result: Result, step: StepContext) => unknown;
+  readonly undo?: ((result: Result, step: StepContext) => unknown) | undefined;
   /** How long a stop waits for a handler that ignores its signal. Default: as for a step. */
-  readonly grace?: Duration;
+  readonly grace?: Duration | undefined;
 }
 
 /** Options of a task whose undo can do without its result. */
@@ -120,21 +120,21 @@ export interface UnfinishedTaskOptions<Result> extends TaskCallOptions<Result | 
 /** Options of `ctx.scope`. Inner scopes inherit `grace` and `undoUnfinished`. */
 export interface ScopeOptions {
   /** After this time, or at this date, the scope stops and throws `TimeoutError`. Default: none. */
-  readonly timeout?: Duration | Date;
+  readonly timeout?: Duration | Date | undefined;
   /** How long a stop waits for a step or task that ignores its signal. Default 30 s. */
-  readonly grace?: Duration;
+  readonly grace?: Duration | undefined;
   /**
    * Sets `undoUnfinished` for its steps, whose undos must then accept `undefined`. Default false.
    */
-  readonly undoUnfinished?: boolean;
+  readonly undoUnfinished?: boolean | undefined;
 }
 
 /** Options of `ctx.map`. */
 export interface MapOptions<Item> {
   /** The maximum number of items in progress, 1 to 1,000. Default 20. */
-  readonly concurrency?: number;
+  readonly concurrency?: number | undefined;
   /** Names an item and its calls. It must be unique in the map. Default: the item's index. */
-  readonly key?: (item: Item, index: number) => string | number | bigint;
+  readonly key?: ((item: Item, index: number) => string | number | bigint) | undefined;
 }
 
 /** Options of `ctx.waitFor` and `ctx.answer`. */

@@ -108,43 +108,43 @@ export interface WorkflowOptions<
   /**
    * Bytes of events that a run keeps, up to 16 MiB; the oldest are dropped first. Default 1 MiB.
    */
-  readonly eventsBytes?: number;
+  readonly eventsBytes?: number | undefined;
   /**
    * With `"fail"`, a call that has used up its attempts fails the run instead of throwing, so the
    * code does not react to an outage. A step or task may override it. Default `"throw"`.
    */
-  readonly onExhausted?: OnExhausted;
+  readonly onExhausted?: OnExhausted | undefined;
   /** The version of its code, from 1. A run keeps the one that it was started with. Default 1. */
-  readonly version?: number;
+  readonly version?: number | undefined;
   /** How long the id and result of a finished run are kept, at least 1 s. Default 1 day. */
-  readonly keep?: Duration;
+  readonly keep?: Duration | undefined;
   /**
    * Bytes of the histories and events of finished runs kept per partition; the oldest are dropped
    * first. Default 256 MiB, or 4 MiB in memory.
    */
-  readonly keepBytes?: number;
+  readonly keepBytes?: number | undefined;
   /**
    * Removes failed runs after a time or beyond a count, as in `{ for: "7d" }`. Default: they stay.
    *
    * Like `remove`, it frees the id. It spares a run with unconsumed signals or with steps to undo,
    * and a child whose parent may still retry or cancel it. Needs feature level 4.
    */
-  readonly keepFailed?: KeepFailed;
+  readonly keepFailed?: KeepFailed | undefined;
   /**
    * The history size in bytes, up to 14 MiB, beyond which a run fails before its next call. A higher
    * value also allows more than 4,096 calls. Default 4 MiB.
    */
-  readonly maxBytes?: number;
+  readonly maxBytes?: number | undefined;
   /** How long a worker may go without a heartbeat before it loses its runs. Default 30 s. */
-  readonly silence?: Duration;
+  readonly silence?: Duration | undefined;
 }
 
 /** Limits for the failed runs of a workflow. Those that failed first are removed. Give one or both. */
 export interface KeepFailed {
   /** How long a run is kept after its last failure. Default: no limit. */
-  readonly for?: Duration;
+  readonly for?: Duration | undefined;
   /** How many failed runs each partition keeps. Default: no limit. */
-  readonly count?: number;
+  readonly count?: number | undefined;
 }
 
 type AnyOptions = WorkflowOptions<Schema, Schema, Schemas, Schema, QuestionSchemas>;
@@ -324,19 +324,19 @@ export interface NewRunOptions {
    * The run's id, unique in its workflow until `keep` after the run ends. Up to 64 bytes, or 200
    * with a `{tag}` that decides its partition. Default: a generated id.
    */
-  readonly id?: string;
+  readonly id?: string | undefined;
   /** How long the run waits before its code begins. Signals do not shorten that. Default: none. */
-  readonly delay?: Duration;
+  readonly delay?: Duration | undefined;
   /**
    * Cancels the run if it is still open this long after its delay, restarts included. Default:
    * none.
    */
-  readonly timeout?: Duration;
+  readonly timeout?: Duration | undefined;
   /**
    * The runs of a group execute one at a time, in order. It must equal the `{tag}` of the id; a
    * generated id gets it. Default: none.
    */
-  readonly group?: string;
+  readonly group?: string | undefined;
 }
 
 export const newRunNames: NamesOf<NewRunOptions> = {

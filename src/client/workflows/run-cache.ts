@@ -10,8 +10,8 @@ import { type Clock, type Timer, checkAfter } from "../../base/time/clock.ts";
 import type { RunMemory } from "./runner/delivery/run-memory.ts";
 
 export interface CacheOptions {
-  readonly cacheRuns?: number;
-  readonly cacheBytes?: number;
+  readonly cacheRuns?: number | undefined;
+  readonly cacheBytes?: number | undefined;
 }
 
 interface CachedRun {

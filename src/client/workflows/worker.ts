@@ -37,28 +37,28 @@ export interface FailingRun {
 /** Options of `Workflows.work`. */
 export interface WorkflowWorkOptions {
   /** Stops this process's earlier worker of the same name, as a hot reload needs. */
-  readonly name?: string;
+  readonly name?: string | undefined;
   /** The maximum number of runs executing at a time. Waiting runs do not count. Default 16. */
-  readonly concurrency?: number;
+  readonly concurrency?: number | undefined;
   /**
    * The maximum number of waiting runs kept in memory, so that a wake replays only new records.
    * Default 1,000; 0 keeps none.
    */
-  readonly cacheRuns?: number;
+  readonly cacheRuns?: number | undefined;
   /**
    * The estimated memory of those runs. Default 256 MiB, or a quarter of a smaller heap. The workers
    * of a database that set neither option share the defaults.
    */
-  readonly cacheBytes?: number;
+  readonly cacheBytes?: number | undefined;
   /** Delay of a blocked run: 1 s, doubled each time up to 5 min, with jitter. */
-  readonly backoff?: BackoffOptions;
+  readonly backoff?: BackoffOptions | undefined;
   /** Stops the worker: running steps finish, and their runs go back uncounted. */
-  readonly signal?: AbortSignal;
+  readonly signal?: AbortSignal | undefined;
   /**
    * Receives the errors of attempts that are retried, of failed and blocked runs, and the error
    * that ended the worker. Default: they are logged (`logger` of `open`, else the console).
    */
-  readonly onError?: (error: unknown, run: FailingRun | undefined) => void;
+  readonly onError?: ((error: unknown, run: FailingRun | undefined) => void) | undefined;
 }
 
 const workNames: NamesOf<WorkflowWorkOptions> = {

@@ -78,7 +78,7 @@ export interface CancelOptions extends WriteOptions {
    * The longest wait for steps that ignore their signal, also in children. They are then given up,
    * and count as unfinished. It also shortens an earlier cancel. Default: each step's own `grace`.
    */
-  readonly grace?: Duration;
+  readonly grace?: Duration | undefined;
 }
 
 /** The result of `cancelDryRun`. */
@@ -95,19 +95,19 @@ export interface RetryOptions extends WriteOptions {
    * Retries even if the run would fail again with unchanged code, or would repeat the steps of a
    * cancelled or removed child. Default false.
    */
-  readonly force?: boolean;
+  readonly force?: boolean | undefined;
   /**
    * Repeats exactly these calls, as `get` names them. All others keep their outcomes. If two types
    * of call share a name, put the type first, as in `step:charge`.
    */
-  readonly only?: readonly string[];
+  readonly only?: readonly string[] | undefined;
   /**
    * Goes back to this call. It runs again, and so do all calls that were made after it ended, even
    * those that have succeeded. Nothing is undone.
    */
-  readonly from?: string;
+  readonly from?: string | undefined;
   /** Lists what the retry would do, instead of doing it. Default false. */
-  readonly dryRun?: boolean;
+  readonly dryRun?: boolean | undefined;
 }
 
 /** The result of `retry` with `dryRun`. */
@@ -129,15 +129,15 @@ export interface Signalled extends Started {
 /** Options of `list`. */
 export interface RunListOptions extends CallLimits {
   /** Only runs in this state. Default: all. */
-  readonly state?: RunState;
+  readonly state?: RunState | undefined;
   /** Only runs whose id begins with this text. It is case-sensitive. */
-  readonly prefix?: string;
+  readonly prefix?: string | undefined;
   /** Lists the newest runs first, across all partitions. Default false. */
-  readonly newest?: boolean;
+  readonly newest?: boolean | undefined;
   /** The `cursor` of the last run of the previous page, from a list in the same order. */
-  readonly after?: string;
+  readonly after?: string | undefined;
   /** The maximum number of runs, 1 to 1,000. Default 100. */
-  readonly count?: number;
+  readonly count?: number | undefined;
 }
 
 /** One call of a run. A running step appears when its first attempt has ended. */
@@ -149,11 +149,11 @@ export interface SeenStep extends StepFields {
 /** Options of `items`. */
 export interface ItemListOptions extends CallLimits {
   /** Only items in this state. Default: all. */
-  readonly state?: ItemState;
+  readonly state?: ItemState | undefined;
   /** The `cursor` of the last item of the previous page. */
-  readonly after?: number;
+  readonly after?: number | undefined;
   /** The maximum number of items, 1 to 1,000. Default 100. */
-  readonly count?: number;
+  readonly count?: number | undefined;
 }
 
 /** An item of a map with its calls. */
@@ -165,14 +165,20 @@ export interface SeenItem extends ItemInfo {
 }
 
 /** A run with its history. Values are returned as stored, without schema validation. */
-export interface SeenRun extends RunFields {
+export interface SeenRun<Input = unknown, Result = unknown> extends RunFields {
   /** The input that it was started or restarted with. */
-  readonly input: unknown;
+  readonly input: Input | undefined;
   /** The result, if the run is done. */
-  readonly result: unknown;
+  readonly result: Result | undefined;
   /** `undefined` once the history of a finished run has been dropped, along with its input. */
   readonly steps: readonly SeenStep[] | undefined;
 }
+
+/** A value is stored before its schema transforms it. */
+type Stored<Value extends WorkflowTypes["input"]> = Plain<Value["in"]>;
+
+/** P9: programs cast these values to `Record<string, unknown>`, which an interface would refuse. */
+type Plain<T> = T extends object ? { [Key in keyof T]: T[Key] } : T;
 
 const retryNames = { force: true, only: true, from: true, dryRun: true, ...writeNames } as const;
 const runListNames = { state: true, prefix: true, newest: true, ...listNames } as const;
@@ -384,9 +390,17 @@ export class Workflows<Types extends WorkflowTypes = WorkflowTypes> {
    * with its times, attempts and errors.
    * @example const { state, steps } = await orders.get("order-7");
    */
-  async get(id: string, options?: CallLimits): Promise<SeenRun> {
+  async get(
+    id: string,
+    options?: CallLimits,
+  ): Promise<SeenRun<Stored<Types["input"]>, Stored<Types["result"]>>> {
     const { input, steps, ...run } = await this.#call("get", id, options, limitNames);
-    return { ...withResult(run), input: parsed(input), steps: steps?.map(withResult) };
+    const seen: SeenRun = {
+      ...withResult(run),
+      input: parsed(input),
+      steps: steps?.map(withResult),
+    };
+    return seen as SeenRun<never, never>;
   }
 
   /**

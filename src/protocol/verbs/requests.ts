@@ -84,7 +84,11 @@ export function targetOf({ task, key }: { task?: number; key?: string }): number
 }
 
 /** Throws TrubaError BADVALUE if a push of several tasks has an option for a single one. */
-export function checkBulkPush(push: { key?: string; ifExists?: string; dedupRule?: object }): void {
+export function checkBulkPush(push: {
+  key?: string | undefined;
+  ifExists?: string | undefined;
+  dedupRule?: object | undefined;
+}): void {
   if (push.dedupRule !== undefined)
     throw new TrubaError(
       "BADVALUE",

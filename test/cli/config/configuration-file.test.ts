@@ -24,9 +24,10 @@ suite("the configuration file", () => {
     ["before a comment", "name: a\u00a0# first", "1: has a no-break space"],
     ["of another script", "name: a\npartitions:\u30002", "2: has a special space (U+3000)"],
     ["that is a tab", "sessions:\n\tjob:\n\t\tnumber: 1", "2: is indented with a tab"],
-  ])
+  ] as const)
     test(`a hidden blank ${place} is named as the cause`, () => {
-      assert.ok(problems({ file })[0].startsWith(`truba.yaml:${source}`), problems({ file })[0]);
+      const [first = ""] = problems({ file });
+      assert.ok(first.startsWith(`truba.yaml:${source}`), first);
     });
 
   test("a tab or a no-break space is no problem where YAML allows it", () => {

@@ -113,7 +113,7 @@ suite("the package", { skip: notBuilt }, () => {
       /^docs\/(\w+\/)?[\w-]+\.(md|png|svg)$/,
       /^bench\/(README\.md|\w+\.svg)$/,
       /^deploy\/(Dockerfile|[\w-]+\.(md|yaml|env|service|sh))$/,
-      /^examples\/.+\.(md|html|m?js|tsx?|json)$/,
+      /^examples\/.+\.(md|html|m?js|tsx?|json|py)$/,
     ];
     const paths = packed.files.map(({ path }) => path);
     assert.deepEqual(

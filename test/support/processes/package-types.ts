@@ -2,6 +2,8 @@
  * Programs that only have to compile. They need the built declarations, which have no private
  * fields, so that classes are assignable differently than in the source.
  */
+import { exportsOf } from "../../../scripts/docs/library-declarations.ts";
+import { repository } from "../repository.ts";
 
 const prelude = `
 import * as truba from "truba";
@@ -92,6 +94,18 @@ letters.work(handler);
 states.work(async () => "sent");
 const widened = async () => "sent";
 states.work(widened);
+const separate = async () => ({ state: "sent", size: [1, 2] });
+letters.work(separate);
+function branching(task: truba.Task<Email>) { return task.value.to ? { ok: true, to: [{ by: "mail" }] } : { ok: false, code: 404 }; }
+type Outcome = { ok: true; to: { by: "mail" | "fax" }[] } | { ok: false; code: 404 | 500 };
+db.queue(truba.queue("q", { schema: truba.json<Email>(), result: truba.json<Outcome>() })).work({ concurrency: 2 }, branching);
+const receipt = { state: "sent" };
+await letter.ack({ result: receipt });
+await db.atomic((group) => group.ack(letter, { result: receipt }));
+const typed = db.workflows(truba.workflow("typed", { input: truba.json<Email>(), result }));
+const seen: truba.SeenRun = await typed.get("id");
+loose.push((await typed.get("id")).result as Record<string, unknown>, seen.input as Record<string, unknown>);
+(await typed.get("id")).input as Email;
 states.work({ concurrency: 2 }, async (task) => { await task.progress(1); return "sent"; });
 lengths.work(({ value }) => value.to);
 emails.work(() => Symbol());
@@ -133,6 +147,9 @@ const wrongResults = [
   `letters.work(() => null)`,
   `letters.work(async () => ({}))`,
   `letters.work(async () => ({ state: "lost" }))`,
+  `letters.work(async () => ({ state: String(1), size: ["wide"] as string[] }))`,
+  `letters.work(async () => ({ state: Number("1") }))`,
+  `letters.work(async () => ({ state: "sent", size: [1] }))`,
   `letters.work({ concurrency: 2 }, async ({ value }) => value)`,
   `letters.work(async ({ value }) => value.to ? { state: "sent" } : 5)`,
   `letters.work((task: truba.Task<Email>) => task.value)`,
@@ -146,6 +163,15 @@ const wrongResults = [
   `for await (const task of letters.consume()) await task.ack({ result: 5 })`,
   `await db.atomic((group) => group.ack(letter, { result: {} }))`,
 ];
+
+const optionTypes = exportsOf(repository, "src/index.ts")
+  .map(({ name }) => name)
+  .filter((name) => /(Options|Changes|Query)$/.test(name))
+  .map((name) =>
+    /^(Map|Child|Starting|TaskCall|Step|Unfinished\w+)Options/.test(name)
+      ? `${name}<string>`
+      : name,
+  );
 
 const current = `
 type Same<A, B> = (<T>() => T extends A ? 1 : 2) extends <T>() => T extends B ? 1 : 2 ? true : false;
@@ -175,6 +201,13 @@ typeOf(db.queue("q", { lease: "1m" })).is<typeof raw>(true);
 typeOf(db.sessions("s", { record: schema })).is<typeof threads>(true);
 typeOf(db.records({ schema })).is<truba.Records<Email>>(true);
 typeOf(await db.workflows("w", { result }).result("id")).is<Receipt>(true);
+
+typeOf((await typed.get("id")).result).is<Receipt | undefined>(true);
+typeOf((await typed.get("id")).input).is<Email | undefined>(true);
+
+// With exactOptionalPropertyTypes too, each option accepts undefined.
+type Refusing<Options> = { [Name in keyof Options]-?: {} extends Pick<Options, Name> ? undefined extends Required<Options>[Name] ? never : Name : never }[keyof Options];
+${optionTypes.map((name) => `true satisfies [Refusing<truba.${name}>] extends [never] ? true : ["${name}", Refusing<truba.${name}>];`).join("\n")}
 
 const logger: truba.Logger = console;
 
