@@ -27,13 +27,15 @@ suite("the style of the repository", () => {
       "docs/inside/raft.md#nothing",
       "(P42)",
       "(P4, D99)",
+      "(Q999)",
+      'test("S99: a title")',
       "DESIGN §4",
       "see node/requests.ts",
       "`src/node/store`",
     ];
     const fine = [
       "docs/inside/raft.md#invariants",
-      "(P1, P10; S3)",
+      "(P1, P10; S3, Q100)",
       "a P99 of 5 ms",
       "node/turns.ts, `src/node/`",
     ];
@@ -45,7 +47,15 @@ suite("the style of the repository", () => {
       checkReferences(repository, [source])
         .filter(({ path }) => path === source.path)
         .map(({ line }) => line),
-      [1, 2, 3, 4, 5, 6, 7],
+      [1, 2, 3, 4, 5, 6, 7, 8, 9],
+    );
+  });
+
+  test("no two numbered rules have the same id", () => {
+    const rules = ruleIds(new Pages(repository));
+    assert.deepEqual(
+      rules.filter((id, at) => rules.indexOf(id) !== at),
+      [],
     );
   });
 
@@ -55,7 +65,7 @@ suite("the style of the repository", () => {
       .flatMap(({ text }) => titlesOf(text));
     const tested = new Set(titles.join().match(/\b[PQSD]\d+\b/g));
     const rules = ruleIds(new Pages(repository));
-    assert.ok(rules.length > 50, `the pages define only ${rules.length} rules`);
+    assert.ok(rules.length > 50, `the index defines only ${rules.length} rules`);
     assert.deepEqual(
       rules.filter((id) => !tested.has(id)),
       [],

@@ -1,7 +1,6 @@
 /**
- * Checks that every file, heading, promise (`P1` to `P11`) and numbered statement cited by code,
- * tests or docs exists. Code cites a heading as `docs/inside/raft.md#invariants`, and a promise or
- * statement by its number alone.
+ * Checks that every file, heading and numbered rule cited by code, tests or docs exists. Code cites
+ * a heading as `docs/inside/raft.md#invariants`, and a rule by its id alone.
  */
 import { existsSync, readFileSync, readdirSync } from "node:fs";
 import { join, posix, sep } from "node:path";
@@ -11,13 +10,10 @@ import { sourceFolders } from "./tidy.ts";
 /** A text that may refer to pages. */
 type Text = Pick<Source, "path" | "lines">;
 
-/** Where numbered things are defined: promises as headings, statements in bold. */
-const definitions = [
-  { letter: "P", page: "docs/reference/guarantees.md", defined: /^## (P\d+) /gm },
-  { letter: "Q", page: "docs/reference/queues-and-sessions.md", defined: /\*\*(Q\d+)\*\*/g },
-  { letter: "S", page: "docs/reference/queues-and-sessions.md", defined: /\*\*(S\d+)\*\*/g },
-  { letter: "D", page: "docs/reference/documents.md", defined: /\*\*(D\d+)\*\*/g },
-] as const;
+/** The page that defines the ids of rules, each in the first cell of a table row. */
+const rulesPage = "docs/inside/rules.md";
+const definedRule = /^\| ([PQSD]\d+) \|/gm;
+const citedRule = /[(,;`"*] ?([PQSD]\d+)(?=[,;:)]| [a-z])/g;
 
 /** Checks the references of sources and pages in `root`. */
 export function checkReferences(root: string, sources: readonly Source[]): Finding[] {
@@ -40,12 +36,9 @@ export function checkReferences(root: string, sources: readonly Source[]): Findi
     );
 }
 
-/** The ids of all numbered rules that the pages define. */
+/** The ids of all numbered rules. An id that is defined twice appears twice. */
 export function ruleIds(pages: Pages): readonly string[] {
-  const ids = definitions.flatMap(({ page, defined }) =>
-    [...pages.text(page).matchAll(defined)].map(([, id = ""]) => id),
-  );
-  return [...new Set(ids)];
+  return [...pages.text(rulesPage).matchAll(definedRule)].map(([, id = ""]) => id);
 }
 
 /** A TypeScript file is cited by any end of its path, and a folder by its path in backticks. */
@@ -102,10 +95,8 @@ function problemsOf(
     else if (heading !== "" && !pages.headings(page).has(heading.slice(1)))
       found.push(`${page} has no heading ${heading}`);
   }
-  for (const [, name = ""] of line.matchAll(/[(,;`*] ?([PQSD]\d{1,2})(?=[,;:)]| [a-z])/g)) {
-    const page = definitions.find(({ letter }) => name.startsWith(letter))?.page ?? "";
-    if (!known.has(name)) found.push(`${page} does not define ${name}`);
-  }
+  for (const [, id = ""] of line.matchAll(citedRule))
+    if (!known.has(id)) found.push(`${rulesPage} does not define ${id}`);
   return found;
 }
 
