@@ -64,7 +64,7 @@ export const limits = {
   dedupIdMaxBytes: 1_024,
   /** Maximum length of a task's key. */
   taskKeyMaxBytes: 1_024,
-  /** Maximum length of a task's key or deduplication id below feature level 4. */
+  /** Maximum length of a task's key or deduplication id until an upgrade from 0.6.0 is finished. */
   shortKeyMaxBytes: 128,
   /** Maximum length of a task's name. */
   taskNameMaxBytes: 128,
@@ -126,7 +126,7 @@ export const limits = {
   failureDelayMaxMs: 300_000,
   /** Number of kept events from which a queue waits for their expiry while results are refused. */
   keptEventsWhenFullCount: 256,
-  /** At feature level 4, how often such a queue checks whether the `keepDone` of its next task would make room. */
+  /** How often such a queue checks whether the `keepDone` of its next task would make room. */
   keptRoomCheckMs: 10_000,
   /** Highest rate limit that can be set on a queue, in deliveries per period. */
   rateMaxCount: 1_000_000,

@@ -46,7 +46,7 @@ export interface WorkOptions<Out = unknown, DeadOut = Out> {
   readonly lease?: Duration | undefined;
   /**
    * A running task stays with this worker until its lease ends, even if the connection is lost. So
-   * after a crash or `close`, it returns only then. Default false. It needs feature level 4.
+   * after a crash or `close`, it returns only then. Default false.
    */
   readonly detached?: boolean | undefined;
   /** Whether a task that keeps losing its worker runs alone, to spare the others. Default true. */
