@@ -426,7 +426,7 @@ export const errorKinds = {
     status: 409,
     retryable: false,
     meaning:
-      "The membership or feature level change is not currently possible. The message explains why.",
+      "The membership cannot be changed, or the upgrade cannot be finished, at the moment. The message explains why.",
   },
   NOTLEADER: {
     status: 421,

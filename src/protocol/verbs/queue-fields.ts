@@ -396,4 +396,4 @@ export const stopping = list(
 ).optional();
 
 /** For the option of a subscription to tasks. */
-export const cautiousHelp = `prefetch only tasks that would survive two lost workers, retries included, up to ${limits.prefetchMaxBytes} bytes, and none if the queue has a rate or a concurrency; ignored below feature level 4`;
+export const cautiousHelp = `prefetch only tasks that would survive two lost workers, retries included, up to ${limits.prefetchMaxBytes} bytes, and none if the queue has a rate or a concurrency`;

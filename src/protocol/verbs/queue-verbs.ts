@@ -127,9 +127,7 @@ export const queueVerbs = defineVerbs(common, {
     help: "Change the settings of a queue. Existing tasks are not modified.",
     request: { queue, ...policyOptions, ...gainedPriorities },
     response: {
-      altered: flag(
-        "false if the queue already had these settings; always true below feature level 3",
-      ),
+      altered: flag("false if the queue already had these settings"),
     },
     errors: ["NOQUEUE", "BADPRIORITYRANGE", "NOPRIORITYRANGE"],
   },
@@ -488,7 +486,7 @@ export const queueVerbs = defineVerbs(common, {
       queue,
       state: choice(
         ["waiting", "dead", "done"],
-        "tasks to delete: waiting (default; includes delayed tasks), dead, or done (includes all results and events; feature level 4)",
+        "tasks to delete: waiting (default; includes delayed tasks), dead, or done (includes all results and events)",
       ).option("STATE"),
       keepDelayed: flag("delete the waiting tasks, but not the delayed ones").featureOption(
         "taskSelection",

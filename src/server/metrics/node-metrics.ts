@@ -41,10 +41,10 @@ export function databaseMetrics(
     ...valueMetrics(node.values),
     ...clusterMetrics(node),
     ...placementMetrics(node),
-    metric("truba_feature_level", "The cluster's feature level.", () => node.cluster.level),
+    metric("truba_feature_level", "Rises when an upgrade is finished.", () => node.cluster.level),
     metric(
       "truba_feature_level_max",
-      "The highest feature level that this node supports.",
+      "What truba_feature_level becomes when the upgrade to this node's version is finished.",
       () => node.build.maxLevel,
     ),
     metric(

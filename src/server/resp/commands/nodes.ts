@@ -74,7 +74,7 @@ export const nodeCommands: readonly Command[] = [
     ...facts,
     name: "HEARTBEAT",
     since: "0.1.0",
-    help: "Return the running nodes and their roles, the replication factor, log time, any warning, and this node's readiness and feature level. Leaving nodes are omitted. A spread cluster also returns its placement version.",
+    help: "Return the running nodes and their roles, the replication factor, log time, any warning, this node's readiness, and the level that finishing an upgrade raises. Leaving nodes are omitted. A spread cluster also returns its placement version.",
     run: (_call, { context, local }, reply) => writeResponse(heartbeatOf(context, local), reply),
   },
   {

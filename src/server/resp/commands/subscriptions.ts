@@ -187,7 +187,7 @@ const reclaims: ControlCommand = {
   ...notices,
   name: "SUBSCRIPTION.RECLAIMS",
   since: "0.6.0",
-  help: `Announce that this client reclaims its work after reconnecting. If the node stops or dies, the work is then reserved for ${limits.reclaimGraceMs / 1_000} s; see QUEUE.RECLAIM and SESSION.RECLAIM. Send it before taking work. It has no effect below feature level 3.`,
+  help: `Announce that this client reclaims its work after reconnecting. If the node stops or dies, the work is then reserved for ${limits.reclaimGraceMs / 1_000} s; see QUEUE.RECLAIM and SESSION.RECLAIM. Send it before taking work.`,
   control(_call, client) {
     const text = "this connection has already asked for work; send SUBSCRIPTION.RECLAIMS first";
     if (client.maybeEnableReclaims()) client.answer((reply) => reply.ok());

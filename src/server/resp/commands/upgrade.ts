@@ -12,7 +12,7 @@ export const finishUpgradeCommand: ControlCommand = {
   group: "cluster",
   since: "0.5.0",
   usage: "[skipped [skipped ...]]",
-  help: "Raise the cluster to this node's highest feature level and return that level. All members must support it, except dead members named as arguments. Older versions cannot run afterwards.",
+  help: "Finish an upgrade: enable the features of this node's version, and return their level. All members must support them, except dead members named as arguments. Older versions cannot run afterwards.",
   keys: [0, 0, 0],
   control(call, client) {
     const without = Array.from({ length: call.count - 1 }, (_, at) => textOf(call, at + 1));
