@@ -32,7 +32,7 @@ export interface ScheduleOptions extends WriteOptions {
   readonly fixedTimes?: boolean | undefined;
   /** An interval of at least 1 s. The first due time is one interval after the creation. */
   readonly every?: Duration | undefined;
-  /** Makes the due times of `every` its multiples since 1970. Needs feature level 5. */
+  /** Makes the due times of `every` its multiples since 1970. */
   readonly aligned?: boolean | undefined;
   /** A single due time: a date, RFC 3339, or milliseconds since 1970. */
   readonly at?: Date | string | number | undefined;

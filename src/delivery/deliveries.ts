@@ -1,5 +1,5 @@
 /**
- * Delivers due sessions and tasks to the configured HTTP handlers; see docs/guides/handlers.md.
+ * Delivers due sessions and tasks to the configured HTTP handlers; see docs/reference/handlers.md.
  *
  * Every node runs delivery as an ordinary client of itself. The log grants each epoch or lease only
  * once, so the nodes need no coordination. Call `run`, and call `stop` before the node drains.

@@ -1,5 +1,5 @@
 /**
- * Checks docs/guides/handlers.md over real sockets. test/processes/work/handlers.test.ts covers
+ * Checks docs/reference/handlers.md over real sockets. test/processes/work/handlers.test.ts covers
  * node failures.
  */
 import assert from "node:assert/strict";

@@ -1,5 +1,5 @@
 /**
- * The promises of docs/guides/handlers.md about sessions, checked against the requests that nodes
+ * The promises of docs/reference/handlers.md about sessions, checked against the requests that nodes
  * post.
  */
 import { must } from "../../../src/base/assert.ts";

@@ -8,7 +8,7 @@ import { counterparts, dedupCounterparts } from "../counterparts.ts";
 import { type Duration, durationMs } from "../duration.ts";
 import { type NamesOf, optionsOf } from "../options.ts";
 
-/** The rule of a dedup id. Cancelling or purging its task frees the id. Needs feature level 4. */
+/** The rule of a dedup id. Cancelling or purging its task frees the id. */
 export type DedupRule = {
   /** How long the id stays taken, even after its task's end; `"pending"`: until it ends or dies. */
   readonly for: Duration | "pending";

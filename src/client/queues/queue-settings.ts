@@ -70,7 +70,7 @@ export interface QueueOptions<
    * The maximum number of tasks of one `group` that are leased at a time. A delayed or failed task
    * then does not block its group. Default: one at a time, strictly in push order.
    *
-   * It needs feature level 5, and cannot be added or removed while grouped tasks are unfinished.
+   * It cannot be added or removed while grouped tasks are unfinished.
    */
   readonly groupConcurrency?: number | undefined;
   /** The maximum number of deliveries per period, across all consumers. Default: no limit. */

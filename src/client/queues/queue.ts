@@ -236,7 +236,7 @@ export class Queue<In, Out = In, Result = unknown, ResultInput = unknown> {
   /**
    * Adds any number of tasks in order, each a `PushItem` with its own options; a `PushEachError`
    * says what was stored. All are checked first. Up to 1,000 items with 1 MiB of values are atomic,
-   * and more are stored in such parts. Needs feature level 4.
+   * and more are stored in such parts.
    * @example await emails.pushEach([{ value: { to: "ann" } }, { value: { to: "bob" }, delay: "1h" }]);
    */
   pushEach(items: readonly PushItem<In>[], options?: WriteOptions): Promise<Pushed[]>;
@@ -533,7 +533,7 @@ export class Queue<In, Out = In, Result = unknown, ResultInput = unknown> {
 
   /**
    * Makes all tasks that wait for a retry due now, and returns how many. Planned tasks keep their
-   * times. Each retry uses one of its task's attempts. Needs feature level 5.
+   * times. Each retry uses one of its task's attempts.
    * @example const count = await emails.retry();
    */
   async retry(options?: WriteOptions): Promise<number> {

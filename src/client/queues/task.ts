@@ -207,12 +207,12 @@ export class Task<Out, ResultInput = unknown> implements AsyncDisposable {
     return this.#held.deliveries;
   }
 
-  /** How many earlier deliveries have lost their worker or lease. Always 0 below feature level 4. */
+  /** How many earlier deliveries have lost their worker or lease. */
   get losses(): number {
     return this.#held.losses;
   }
 
-  /** Whether a failure of this delivery makes the task dead. It needs feature level 4. */
+  /** Whether a failure of this delivery makes the task dead. */
   get isLast(): boolean {
     const { caller } = this.#keeper;
     // A node that was still catching up has reported too low a level, which must not fail the task.
@@ -283,7 +283,7 @@ export class Task<Out, ResultInput = unknown> implements AsyncDisposable {
 
   /**
    * Stores a `TaskUpdate` for later deliveries and for lists; this object keeps its own value. Await
-   * it before you settle the task. Rejects as {@link ack}. Needs feature level 5.
+   * it before you settle the task. Rejects as {@link ack}.
    * @example await task.update({ value: { ...task.value, to: "bob" } });
    */
   async update(changes: TaskUpdate): Promise<void> {

@@ -74,7 +74,7 @@ export interface WorkOptions<Out = unknown, DeadOut = Out> {
    * a crash or before this worker started. Default: none.
    *
    * It gets the task and its last recorded error. If it throws, it is tried up to five times. Hooks
-   * run beside the handlers, with the same `concurrency` and `timeout`. It needs feature level 4.
+   * run beside the handlers, with the same `concurrency` and `timeout`.
    */
   readonly onDead?: DeadTaskHandler<DeadOut> | undefined;
 }

@@ -127,7 +127,7 @@ export interface WorkflowOptions<
    * Removes failed runs after a time or beyond a count, as in `{ for: "7d" }`. Default: they stay.
    *
    * Like `remove`, it frees the id. It spares a run with unconsumed signals or with steps to undo,
-   * and a child whose parent may still retry or cancel it. Needs feature level 4.
+   * and a child whose parent may still retry or cancel it.
    */
   readonly keepFailed?: KeepFailed | undefined;
   /**

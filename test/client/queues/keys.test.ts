@@ -1,4 +1,4 @@
-/** Task keys (docs/guides/tasks.md) through the library: in process, over RESP and over HTTP. */
+/** Task keys (docs/guides/duplicates.md) through the library: in process, over RESP and over HTTP. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";

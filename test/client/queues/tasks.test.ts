@@ -1,4 +1,4 @@
-/** docs/guides/tasks.md through the library: in process, over RESP and over HTTP. */
+/** The guides about tasks through the library: in process, over RESP and over HTTP. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { z } from "zod";

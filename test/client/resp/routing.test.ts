@@ -1,4 +1,4 @@
-/** Routing in a spread cluster (docs/operations/placement.md#how-the-library-routes-requests). */
+/** Routing in a spread cluster (docs/operations/cluster.md#how-the-library-routes-requests). */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";

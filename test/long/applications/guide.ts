@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { repository } from "../../support/repository.ts";
 
-// @inputs docs/guides/applications.md docs/reference/platforms.md
+// @inputs docs/guides/applications.md docs/guides/production.md docs/reference/platforms.md
 
 /** The first block of code after a heading. */
 export function guideBlock(heading: string, page = "docs/guides/applications.md"): string {

@@ -223,7 +223,7 @@ const worker = db.queue("default").work(async (task) => {
 const stop = worker.stop.bind(worker);
 const stopping = new Promise((resolve) => (worker.stop = () => (resolve(), stop())));
 process.on("exit", (code) => console.log("exit code", String(code)));
-${guideBlock("SIGTERM")}`;
+${guideBlock("Shut down cleanly", "docs/guides/production.md")}`;
 }
 
 function edit(project: Project, name: string): void {

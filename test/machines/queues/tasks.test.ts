@@ -1,4 +1,4 @@
-/** Task groups, rate limits and events in the queue machine (docs/guides/tasks.md). */
+/** Task groups, rate limits and events in the queue machine. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { pick } from "../../../simulator/draws.ts";
