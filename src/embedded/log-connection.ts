@@ -37,5 +37,5 @@ export interface LogConnection {
   /** `"direct"` starts TLS without negotiation. Requires PostgreSQL 17 or newer. */
   readonly sslnegotiation?: string | undefined;
   /** Makes a `Pool` or `Client` a type error, because the log needs dedicated connections. */
-  readonly query?: never | undefined;
+  readonly query?: never;
 }

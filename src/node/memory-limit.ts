@@ -245,8 +245,15 @@ export class MemoryLimit {
       const ratio = dataBytes / limitBytes;
       if (ratio < warnRatio) return [];
       const { nodeId: node, name } = identity;
-      const fitsBegun = ratio < begunRowsRatio;
-      return { node, name, partition, dataBytes, limitBytes, ratio, fitsBegun };
+      return {
+        node,
+        name,
+        partition,
+        dataBytes,
+        limitBytes,
+        ratio,
+        fitsBegun: ratio < begunRowsRatio,
+      };
     });
   }
 

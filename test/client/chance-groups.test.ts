@@ -55,7 +55,7 @@ suite("an atomic group without a common tag", () => {
       const warnings = warningsOf(t);
       await using here = await world("in process");
       const flows = here.db.workflows("sign-up");
-      flows.work(async (ctx, tag) => {
+      flows.work(async (ctx, tag: string) => {
         const write = (scope: WorkflowContext, user: number) =>
           scope
             .atomic(`user ${user}`, (group) => {

@@ -484,8 +484,8 @@ export class Queue<In, Out = In, Result = unknown, ResultInput = unknown> {
 
   /**
    * Drops waiting and delayed tasks, dead tasks, or done tasks with all results and events; returns
-   * how many tasks. Running tasks stay. At feature level 4, which the state `done` needs, prefetched
-   * tasks are dropped too, but not counted. `keepDelayed` spares the delayed tasks.
+   * how many tasks. Running tasks stay. Prefetched tasks are dropped too, but not counted.
+   * `keepDelayed` spares the delayed tasks.
    * @example await emails.purge({ state: "dead" });
    */
   async purge(
