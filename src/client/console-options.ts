@@ -2,9 +2,12 @@
 
 /** Options of `console`. */
 export interface ConsoleOptions {
-  /** What every visitor may do. A connection's token can only lower it. Default `"read"`. */
+  /**
+   * What every visitor may do. If you connected with a token, its role is the upper limit. Default
+   * `"read"`.
+   */
   readonly role?: "read" | "write" | "admin" | undefined;
-  /** Where it is mounted, such as `/admin/jobs`. Express's `app.use` makes this unnecessary. */
+  /** The console's URL path, such as `/admin/jobs`. Not needed with Express's `app.use`. */
   readonly path?: string | undefined;
   /** The application's public origins, if a proxy changes the `Host` header. */
   readonly origins?: readonly string[] | undefined;

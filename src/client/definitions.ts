@@ -41,7 +41,8 @@ export type OutOf<S extends SchemaOrNone> = "~standard" extends keyof S
 
 /**
  * A schema that gives JSON values a type and checks nothing. A Date in a value is read back as a
- * string, so writing one logs a warning.
+ * string, so writing one prints a warning on the console, once per definition. Results cause no
+ * warning.
  * @example const emailQueue = queue("emails", { schema: json<{ to: string }>() });
  */
 export function json<T = unknown>(): StandardSchemaV1<T, T> {
@@ -89,7 +90,7 @@ export function queue<S extends SchemaOrNone = undefined, R extends SchemaOrNone
  * or through the option `sessions` of `open`.
  */
 export interface SessionOptions<S extends SchemaOrNone = undefined> {
-  /** The schema of its records. Default: bytes. */
+  /** The schema of a session's records. Default: bytes. */
   readonly record?: S;
   /**
    * A unique number, 0 to 4,294,967,295. Sessions store it instead of the name, so the kind can be
@@ -104,7 +105,10 @@ export interface SessionOptions<S extends SchemaOrNone = undefined> {
   readonly repeats?: number | undefined;
   /** The maximum total size of a session's records, in bytes (SESSIONTOOLONG). Default 1 MiB. */
   readonly maxBytes?: number | undefined;
-  /** How long an owner may be silent before it loses the session. Default 30 s. */
+  /**
+   * How long a session's owner may go without a write or heartbeat before it loses the session.
+   * Default 30 s.
+   */
   readonly silence?: Duration | undefined;
 }
 

@@ -190,7 +190,7 @@ export class Schedules<In, Out = In> {
   }
 
   /**
-   * Stops firing. False if it was paused already.
+   * Pauses a schedule, so that it does not fire. False if it was paused already.
    * @example await emails.schedules.pause("digest");
    */
   async pause(name: string, options?: WriteOptions): Promise<boolean> {
@@ -209,8 +209,8 @@ export class Schedules<In, Out = In> {
   }
 
   /**
-   * Fires once now, even if paused, without changing the due times. Resolves with the `task`, the
-   * `session` or the run's `id`. Rejects with EXISTS if `overlap` forbids a firing now.
+   * Fires a schedule once now, even a paused one, without changing its due times. Resolves with the
+   * `task`, the `session` or the run's `id`. Rejects with EXISTS if `overlap` forbids a firing now.
    * @example const { task } = await emails.schedules.run("digest");
    */
   async run(name: string, options?: WriteOptions): Promise<Fired> {

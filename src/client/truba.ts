@@ -68,7 +68,10 @@ import { Workflows } from "./workflows/workflows.ts";
 
 /** Options of every client, however it is connected. */
 export interface TrubaOptions {
-  /** The time limit of a call over all its attempts, in addition to its `wait`. Default 30 s. */
+  /**
+   * The time limit of a call, including all retries. A call's `wait` is added to the limit. Default
+   * 30 s.
+   */
   readonly timeout?: Duration | undefined;
   /** The package `@opentelemetry/api`, for one trace per task and session. Default: no spans. */
   readonly opentelemetry?: OpenTelemetry | undefined;
@@ -144,8 +147,8 @@ export class Truba implements AsyncDisposable {
   }
 
   /**
-   * Returns a queue by its definition, or by the name and options that would define it. Sends no
-   * request: `create` stores the settings.
+   * Returns a queue, given its definition, or its name and options. Sends no request: `create`
+   * stores the settings.
    * @example const emails = db.queue(emailQueue);
    */
   queue<In, Out, Result = unknown, ResultInput = unknown>(
@@ -173,7 +176,7 @@ export class Truba implements AsyncDisposable {
   }
 
   /**
-   * Returns the sessions of a kind, by its definition, or by its name and options.
+   * Returns the object that opens and handles the sessions of one kind.
    * @example const checkouts = db.sessions(checkout);
    */
   sessions<In, Out>(definition: SessionDefinition<In, Out>): Sessions<In, Out>;
@@ -188,7 +191,7 @@ export class Truba implements AsyncDisposable {
   }
 
   /**
-   * Returns the runs of a workflow, by its definition, or by its name and options.
+   * Returns the object that starts and executes the runs of one workflow.
    * @example const orders = db.workflows(order);
    */
   workflows<
@@ -217,7 +220,7 @@ export class Truba implements AsyncDisposable {
   }
 
   /**
-   * Retries the runs of all workflows that have failed with EXHAUSTED, as after an outage.
+   * Retries every run that has failed with EXHAUSTED, in all workflows.
    * @example const { retried, skipped } = await db.retryExhaustedRuns();
    */
   async retryExhaustedRuns(options?: CallLimits): Promise<RetriedRuns> {
@@ -234,7 +237,7 @@ export class Truba implements AsyncDisposable {
   }
 
   /**
-   * Returns the key-value store, typed by a definition or a schema, or holding plain bytes.
+   * Returns the key-value store, whose values are bytes unless you pass a definition or schema.
    * @example const stock = db.records(records({ schema: json<number>() }));
    */
   records<In, Out>(definition: RecordDefinition<In, Out>): Records<In, Out>;
@@ -273,8 +276,8 @@ export class Truba implements AsyncDisposable {
   }
 
   /**
-   * Returns the slot, partition and nodes (leader first) of a record key or queue name. The key
-   * need not exist. Rejects with BADKEY if it is invalid.
+   * Returns where a record key or queue name is stored: its hash slot, partition and nodes (leader
+   * first). The key need not exist. Rejects with BADKEY if it is invalid.
    * @example const { partition, nodes } = await db.where("emails");
    */
   async where(key: string, options?: CallLimits): Promise<KeyPlace> {

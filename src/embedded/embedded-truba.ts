@@ -148,10 +148,9 @@ export class EmbeddedTruba extends Truba {
   }
 
   /**
-   * Enables this version's features for a PostgreSQL log or a shared directory, once all
-   * processes run this version.
-   * Older versions cannot open the log afterwards. Calling it again has no effect. `without` names
-   * dead instances to skip. Resolves with the new feature level.
+   * Enables this version's features after you have upgraded all processes of a PostgreSQL log or
+   * shared directory. Older versions cannot open the log afterwards. Calling it again has no
+   * effect. `without` names dead instances to skip. Resolves with the new feature level.
    *
    * Rejects with TrubaError BADCHANGE if an instance runs an older version.
    * @example const { level } = await db.finishUpgrade();

@@ -18,27 +18,27 @@ export interface ArchiveOptions {
   /** `s3://BUCKET/PREFIX`, or the path or `file:` URL of a directory on another disk. */
   readonly url: string | URL;
   /**
-   * The time between two uploads, 10 ms to 1 minute. A lost disk costs the writes of this time, plus
-   * one upload. Default 1 s.
+   * The time between two uploads, 10 ms to 1 minute. If the disk is lost, you lose the writes of
+   * this interval plus the duration of one upload. Default 1 s.
    */
   readonly every?: Duration | undefined;
-  /** How far back any moment can be restored; at least 1 hour. Default 7 days. */
+  /** How far into the past you can restore the database; at least 1 hour. Default 7 days. */
   readonly keep?: Duration | undefined;
   /**
-   * Restores an empty data directory from the archive, once the last writer has closed it or has
-   * been silent for 30 s. `close` then rejects if writes remain unarchived. Use it only where one
-   * machine runs at a time. Default false.
+   * Restores an empty data directory from the archive. The restore waits until the archive's last
+   * writer has closed, or has been silent for 30 s. With this option, `close` rejects if some
+   * writes are not archived. Use it only where one machine runs at a time. Default false.
    */
   readonly restore?: boolean | undefined;
   /**
    * Takes over an archive that another data directory has written, as after `truba restore` or a
-   * move to another disk. Remove it afterwards, or a copy of the directory would do that too.
-   * Default false.
+   * move to another disk. Remove the option afterwards, or a copy of the directory could take over
+   * the archive too. Default false.
    */
   readonly claim?: boolean | undefined;
   /**
-   * Accepts a store that ignores `If-None-Match`, and so cannot keep two writers apart. Excludes
-   * `restore`. Default false.
+   * Accepts a store that ignores `If-None-Match`, and so cannot stop two nodes from writing one
+   * archive. Not with `restore`. Default false.
    */
   readonly singleWriter?: boolean | undefined;
   /** The address of an S3-compatible store, or of the bucket. Default: `AWS_ENDPOINT_URL`, or else AWS. */
@@ -46,8 +46,8 @@ export interface ArchiveOptions {
   /** The bucket's region. Default: `AWS_REGION`. */
   readonly region?: string | undefined;
   /**
-   * Returns the keys for the bucket; the providers of the AWS SDK have this form. Default:
-   * `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY`.
+   * A function that returns the bucket's keys, such as a credential provider of the AWS SDK.
+   * Default: `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY`.
    */
   readonly credentials?: (() => StoreCredentials | Promise<StoreCredentials>) | undefined;
   /** A file in the format of `~/.aws/credentials`, instead of `credentials`. */
@@ -57,28 +57,28 @@ export interface ArchiveOptions {
 /** Options of `open`. */
 export interface OpenOptions extends TrubaOptions {
   /**
-   * Lets all processes of this user on this machine open the directory. One of them runs the node,
-   * and another takes over when it ends. `"client"` never runs the node, and waits up to `timeout`
-   * for a process that does. Default false.
+   * Lets all processes of this user on this machine open the directory. One process, the owner,
+   * runs the node, and another takes over when the owner ends. With `"client"`, this process never
+   * becomes the owner, and waits up to `timeout` for one. Default false.
    */
   readonly shared?: boolean | "client" | undefined;
   /**
-   * The session kinds to configure, from `session()`. A previously configured kind that is omitted
-   * stops accepting new sessions, unless a client created it or `shared` is set. Default:
-   * unchanged.
+   * The session kinds to configure, from `session()`. If you drop a kind from this list, it stops
+   * accepting new sessions. That does not happen with `shared`, or to a kind that a client created.
+   * Default: unchanged.
    */
   readonly sessions?: readonly SessionKind[] | undefined;
   /**
-   * Backs up the database continuously, to `s3://BUCKET/PREFIX` or a directory. A slow or absent
-   * store never stops writes. Not for a PostgreSQL log. Default: none.
+   * Backs up the database continuously, to `s3://BUCKET/PREFIX` or a directory. Writes continue
+   * while the archive is slow or unreachable. Not for a PostgreSQL log. Default: none.
    *
    * With `shared`, the owner writes the archive, so give the option to every process.
    */
   readonly archive?: string | URL | ArchiveOptions | undefined;
   /**
-   * Where the log is stored: `"own"` for the data directory, or
+   * Where the log is stored: `"own"` means the data directory. For PostgreSQL, pass
    * `postgres://USER@HOST[,HOST]/DATABASE` or the connection options of `pg`. An explicit
-   * `undefined`, as from an unset variable, logs a warning. Default `"own"`.
+   * `undefined` logs a warning, since it may be an unset variable. Default `"own"`.
    *
    * PostgreSQL requires the `pg` package. Instances on the same database share their state, and the
    * directory is only a cache.
@@ -89,8 +89,8 @@ export interface OpenOptions extends TrubaOptions {
   /** Declares that PostgreSQL's commits are durable even with `fsync` or `full_page_writes` off. */
   readonly logDurableStorage?: boolean | undefined;
   /**
-   * With a PostgreSQL log: an instance that is silent this long counts as dead, and its leases and
-   * sessions are reserved or released. 1 s to 1 day. Default 10 s.
+   * How long an instance on a PostgreSQL log may be silent before it counts as dead, 1 s to 1 day.
+   * Its tasks and sessions are then released, or held for clients that reconnect. Default 10 s.
    */
   readonly deadAfter?: Duration | undefined;
   /** Enables documents with a PostgreSQL log. They are stored in this instance's directory. */
@@ -100,15 +100,16 @@ export interface OpenOptions extends TrubaOptions {
   /** The size of a log segment in bytes, from 16 MiB to 1 GiB. Default 16 MiB. */
   readonly segmentBytes?: number | undefined;
   /**
-   * The disk space in bytes that new data must leave free, so that a full disk can still be
-   * drained. Default 256 MiB, or an eighth of a small disk.
+   * The disk space in bytes that new data must leave free, so that workers can still finish tasks
+   * on a full disk. Default 256 MiB, or an eighth of a small disk.
    */
   readonly diskReserveBytes?: number | undefined;
   /** How long to wait if the directory or its archive is in use, as in a rolling update. Default 0. */
   readonly waitForData?: Duration | undefined;
   /**
-   * The memory in bytes for the request ids of the last ten minutes, 1 MiB to 64 GiB. When it is
-   * full, writes with a new id wait, and get OVERLOADED after 5 s. Default 512 MiB.
+   * The memory in bytes for the request ids of the last ten minutes, 1 MiB to 64 GiB. When this
+   * memory is full, a write with a new id waits up to 5 s, and then gets OVERLOADED. Default 512
+   * MiB.
    */
   readonly requestIdsBytes?: number | undefined;
   /**

@@ -43,8 +43,9 @@ export interface PatchOperation {
 /** Selects the version of a document to read. */
 export interface DocumentGetOptions {
   /**
-   * A number of transactions, or a time: a Date, text such as `2026-01-31T12:00:00Z`, or
-   * milliseconds since 1970 (12 digits or more). Default: now.
+   * Reads the document as it was after this number of transactions, or at this time. A time is a
+   * Date, text such as `2026-01-31T12:00:00Z`, or milliseconds since 1970 (12 digits or more).
+   * Default: now.
    */
   readonly at?: number | Date | string | undefined;
 }
@@ -54,16 +55,20 @@ const getNames: NamesOf<DocumentGetOptions & CallLimits> = { at: true, ...limitN
 /** Options of `patch` and `put`. */
 export interface DocumentChangeOptions {
   /**
-   * `durable`: on disk, but patches of other nodes may still precede it and change its verdict.
-   * `final`: nothing can precede it any more. Default `"durable"`.
+   * When the call resolves. With `"durable"`, the change is on disk, but a patch from another node
+   * may still precede it and change its verdict. With `"final"`, the verdict can no longer change.
+   * Default `"durable"`.
    */
   readonly until?: "durable" | "final" | undefined;
-  /** The required hash (else HASHCONFLICT); `*` = the document must exist, `none` = must not. */
+  /**
+   * Changes the document only if it has this hash (else HASHCONFLICT). `*` means that the document
+   * must exist, and `none` that it must not.
+   */
   readonly ifHash?: string | undefined;
   /** Reports the result, with the document as `text`, and changes nothing. */
   readonly dryRun?: boolean | undefined;
   /**
-   * Makes the change take effect once across calls and processes. It is scoped to the document. A
+   * Makes the change take effect once across calls and processes. Each document has its own ids. A
    * repeat within ten minutes returns the first transaction with its current verdict, and no
    * `hash`.
    *
@@ -182,8 +187,8 @@ export class SharedDocument<In, Out = In> {
   }
 
   /**
-   * Lists the changes that concurrent transactions overwrote, shifted or caused to fail, among the
-   * last `count` (default 1,000). Rejects with NODOCUMENT.
+   * Lists the changes that concurrent transactions overwrote, shifted or caused to fail. It
+   * examines the last `count` transactions (default 1,000). Rejects with NODOCUMENT.
    * @example for (const { path, lost } of await board.conflicts()) console.log(path, lost);
    */
   async conflicts(
@@ -196,8 +201,8 @@ export class SharedDocument<In, Out = In> {
   }
 
   /**
-   * Returns the members' `Agreement` and each `MemberStatus`, as the connected node sees them.
-   * Rejects with NODOCUMENT.
+   * Reports whether the members agree (`Agreement`), and each `MemberStatus`, as the connected node
+   * sees them. Rejects with NODOCUMENT.
    * @example const { members } = await board.status();
    */
   async status(options?: CallLimits): Promise<DocumentStatus> {
@@ -206,9 +211,9 @@ export class SharedDocument<In, Out = In> {
   }
 
   /**
-   * Stops a permanently lost member from holding back finality. Once the others agree, resolves
-   * with the number of its transactions that stay; later ones are refused everywhere. Aborting the
-   * call does not cancel the eviction. Rejects with NOMEMBER.
+   * Excludes a permanently lost member, so that transactions can become final without it. Once the
+   * others agree, resolves with the number of its transactions that stay; later ones are refused
+   * everywhere. Aborting the call does not cancel the eviction. Rejects with NOMEMBER.
    * @example await board.evict("lost-laptop");
    */
   async evict(source: string, options?: CallLimits): Promise<number> {

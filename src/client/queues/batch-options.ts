@@ -8,13 +8,18 @@ import type { Task } from "./task.ts";
 
 /** Options of `workBatches`. */
 export interface BatchOptions<Out = unknown> {
-  /** The maximum number of tasks in one call. Default 100. */
+  /** The maximum number of tasks in one call of the handler. Default 100. */
   readonly size?: number | undefined;
   /** How long a call that is not full waits for more tasks. Default 100 ms. */
   readonly wait?: Duration | undefined;
-  /** The maximum number of calls at a time. Times `size`, it may be up to 10,000. Default 1. */
+  /**
+   * The maximum number of calls at a time. `concurrency` × `size` may be up to 10,000. Default 1.
+   */
   readonly concurrency?: number | undefined;
-  /** After a call has run this long, its signal aborts and its tasks back off. Default: no limit. */
+  /**
+   * After a call has run this long, its signal aborts and the attempts of its tasks fail. Default:
+   * no limit.
+   */
   readonly timeout?: Duration | undefined;
   /** As in `work`. */
   readonly name?: string | undefined;

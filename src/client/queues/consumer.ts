@@ -13,8 +13,9 @@ import { TaskFeed } from "./task-feed.ts";
 /** Options of `consume`. */
 export interface ConsumeOptions {
   /**
-   * The most tasks that this consumer holds, unsettled ones included. Default 16, of which it
-   * prefetches only those that a default worker would, and none once the loop has proved slow.
+   * The maximum number of tasks held, including those that the loop has not yet settled. Without
+   * this option, the consumer prefetches only tasks that a default worker would, and stops
+   * prefetching if the loop is slow. Default 16.
    */
   readonly prefetch?: number | undefined;
   /** The lease duration of each task. Default: the queue's. */

@@ -30,15 +30,21 @@ export type TaskOptions = {
   readonly name?: string | undefined;
   /** Any text of up to 2 KiB, which consumers and lists receive with the task. */
   readonly metadata?: string | undefined;
-  /** Whether it is kept once it is done. Default: by the queue's `keepValues`, without its key. */
+  /**
+   * Whether the task is kept once it is done. A task that this option keeps still occupies its
+   * `key`. Default: the queue's `keepValues` decides, and the key is freed.
+   */
   readonly keepDone?: KeepRule | undefined;
-  /** Whether it is kept once it is dead. Default: it is kept, without its key. */
+  /** Like `keepDone`, for a task that dies. Default: the task is kept, and the key is freed. */
   readonly keepDead?: KeepRule | undefined;
   /** Overrides the queue's `maxDeliveries` for this task; 0 = unlimited. */
   readonly maxDeliveries?: number | undefined;
   /** Overrides the worker's `backoff`, and also delays a `nack` that has no `delay`. */
   readonly backoff?: BackoffOptions | undefined;
-  /** A queue without priorities accepts only 0 (else PRIORITYOUTOFRANGE). Default 0. */
+  /**
+   * The task's priority. A queue without priorities accepts only 0 (else PRIORITYOUTOFRANGE).
+   * Default 0.
+   */
   readonly priority?: Int64 | undefined;
   /** How long to wait before the task can be delivered. */
   readonly delay?: Duration | undefined;
@@ -48,30 +54,32 @@ export type TaskOptions = {
    */
   readonly at?: Date | string | number | undefined;
   /**
-   * The task is dropped this long after the push, unless a consumer holds it then. So it must be
-   * longer than the wait for `delay` or `at`.
+   * The task is dropped this long after the push, unless a consumer holds it at that moment. The
+   * expiry must be longer than the wait for `delay` or `at`.
    */
   readonly expiry?: Duration | undefined;
   /**
-   * A second push with this id adds nothing and returns the first task. The id lasts for the
-   * queue's window, unless it has a `dedupRule`.
+   * A second push with this id adds nothing and returns the first task. The id is remembered for
+   * the queue's `dedupWindow`, unless you pass a `dedupRule`.
    */
   readonly dedup?: string | undefined;
   /** How long the `dedup` id stays in use, and what a second push does. Not for `pushMany`. */
   readonly dedupRule?: DedupRule | undefined;
   /**
    * Your identifier for the task, up to 1 KiB. It is unique in the queue until the task ends or
-   * dies, and while its `keepDone` or `keepDead` keeps it. Not for `pushMany`.
+   * dies. A task that its `keepDone` or `keepDead` keeps still occupies the key. Not for
+   * `pushMany`.
    */
   readonly key?: string | undefined;
   /**
-   * If a task has this key, `"keep"` adds nothing and returns that task. `"replace"` cancels it; if
-   * it is leased, the new task waits for its end instead. Default `"keep"`.
+   * What happens if a task already has the `key`. `"keep"` adds nothing and returns the old task.
+   * `"replace"` cancels the old task. If the old task is leased, the new one instead waits until
+   * that delivery ends. Default `"keep"`.
    */
   readonly ifExists?: "keep" | "replace" | undefined;
   /**
-   * A group name of up to 128 bytes. Groups take turns. A group's tasks are delivered in order and
-   * one at a time, unless the queue has a `groupConcurrency`.
+   * A group name of up to 128 bytes. The queue alternates between groups. A group's tasks are
+   * delivered in order and one at a time, unless the queue has a `groupConcurrency`.
    */
   readonly group?: string | undefined;
   /** A W3C trace context, passed along with each delivery. */
@@ -118,8 +126,8 @@ export interface CreateOptions extends WriteOptions {
   /** If false, an existing queue always causes QUEUEEXISTS. Default true. */
   readonly ifAbsent?: boolean | undefined;
   /**
-   * Updates an existing queue to match the definition, including defaults. Tasks are kept. Default
-   * false.
+   * Updates an existing queue to match the definition. Omitted settings return to their defaults.
+   * Tasks are kept. Default false.
    */
   readonly alter?: boolean | undefined;
 }
@@ -183,7 +191,7 @@ export interface PeekOptions<State = TaskState> extends CallLimits {
   /** The maximum number of tasks, 1 to 1,000. Default 10. */
   readonly count?: number | undefined;
   /**
-   * Only tasks in this state, which may also be `"done"` (if those are kept) or `"any"`. Default:
+   * Only tasks in this state: a `TaskState`, `"done"` (if done tasks are kept) or `"any"`. Default:
    * the tasks that would be delivered next; with `match`, any.
    */
   readonly state?: State | undefined;

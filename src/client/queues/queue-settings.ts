@@ -27,11 +27,13 @@ export interface QueueOptions<
 > {
   /** The schema of tasks. Default: bytes. */
   readonly schema?: S;
-  /** The schema of results. Workers then store their return values. Default: bytes. */
+  /**
+   * The schema of results. If it is set, workers store what their handlers return. Default: bytes.
+   */
   readonly result?: R;
   /**
-   * The allowed priorities: any signed 64-bit number, or a range. An existing queue gains them by
-   * `create({ alter: true })`. Default: none, so FIFO.
+   * The allowed priorities: any signed 64-bit number, or a range. To add priorities to an existing
+   * queue, call `create({ alter: true })`. Default: none, so FIFO.
    */
   readonly priorities?: "any" | { readonly min: Int64; readonly max: Int64 } | undefined;
   /**
@@ -48,18 +50,18 @@ export interface QueueOptions<
   /** The number of deliveries after which a task is dead; 0 = unlimited. Default 20. */
   readonly maxDeliveries?: number | undefined;
   /**
-   * How often a task may lose its worker or lease without using up an attempt. The next loss makes
-   * it dead. Default: each counts towards `maxDeliveries`.
+   * How often a task may lose its worker or lease without using up an attempt. One more loss makes
+   * the task dead. Default: each loss counts towards `maxDeliveries`.
    */
   readonly maxLosses?: number | undefined;
   /**
-   * Removes the oldest dead tasks, as with `{ for: "7d", count: 1000 }`. Not with `deadLetter`.
-   * Default: all stay.
+   * Limits the age and number of dead tasks, as in `{ for: "7d", count: 1000 }`. The oldest are
+   * removed. Not with `deadLetter`. Default: all stay.
    */
   readonly keepDead?: KeepDead | undefined;
   /**
-   * The queue that dead tasks move to, in the same log entry. `true` = `{name}.dead`, on the same
-   * partition. Default: dead tasks stay.
+   * The queue that a task moves to atomically when it dies. `true` means `{name}.dead`, which is on
+   * the same partition. Default: dead tasks stay.
    */
   readonly deadLetter?: string | true | undefined;
   /** How long the dedup id of a push is remembered. Default 5 min. */
@@ -67,8 +69,9 @@ export interface QueueOptions<
   /** The maximum number of tasks leased at a time, across all consumers. Default: no limit. */
   readonly concurrency?: number | undefined;
   /**
-   * The maximum number of tasks of one `group` that are leased at a time. A delayed or failed task
-   * then does not block its group. Default: one at a time, strictly in push order.
+   * The maximum number of tasks of one `group` that are leased at a time. With this option, a
+   * delayed or failed task does not block its group. Default: one at a time, strictly in push
+   * order.
    *
    * It cannot be added or removed while grouped tasks are unfinished.
    */
@@ -77,11 +80,14 @@ export interface QueueOptions<
   readonly rate?: Rate | undefined;
   /** How long events and results are kept, 1 s to 30 days. Default: none; 1 h with `result`. */
   readonly keep?: Duration | undefined;
-  /** Keeps done tasks with their values, for `keep`, which then defaults to 1 h. Default false. */
+  /**
+   * Keeps done tasks and their values until `keep` has passed. With this option, `keep` defaults to
+   * 1 h. Default false.
+   */
   readonly keepValues?: boolean | undefined;
   /**
-   * How many of the newest events and results are kept, besides those of kept done tasks. From 2 to
-   * a million, which is the default.
+   * How many of the newest events and results are kept, 2 to a million. A done task that is kept
+   * retains its event beyond this limit. Default: a million.
    */
   readonly maxEvents?: number | undefined;
 }

@@ -234,9 +234,9 @@ export class Queue<In, Out = In, Result = unknown, ResultInput = unknown> {
     options: WriteOptions & InTransaction<Tx>,
   ): Promise<ResultIn<Tx, Pushed>[]>;
   /**
-   * Adds any number of tasks in order, each a `PushItem` with its own options; a `PushEachError`
-   * says what was stored. All are checked first. Up to 1,000 items with 1 MiB of values are atomic,
-   * and more are stored in such parts.
+   * Adds any number of tasks in order, each a `PushItem` with its own options. If the call fails
+   * partway, its `PushEachError` says what was stored. All are checked first. Up to 1,000 items
+   * with 1 MiB of values are atomic, and more are stored in such parts.
    * @example await emails.pushEach([{ value: { to: "ann" } }, { value: { to: "bob" }, delay: "1h" }]);
    */
   pushEach(items: readonly PushItem<In>[], options?: WriteOptions): Promise<Pushed[]>;
@@ -282,8 +282,7 @@ export class Queue<In, Out = In, Result = unknown, ResultInput = unknown> {
   }
 
   /**
-   * Reads a task's state, progress, result and each `TaskFailure`, by its `TaskName`: a number or
-   * `{ key }`.
+   * Reads a task's state, progress, result and failures, given its number or `{ key }`.
    * @example console.log((await emails.task(pushed.task))?.state);
    */
   async task(task: TaskName, options?: CallLimits): Promise<TaskStatus<Out, Result> | undefined> {
@@ -313,7 +312,7 @@ export class Queue<In, Out = In, Result = unknown, ResultInput = unknown> {
   }
 
   /**
-   * Yields each `SeenEvent` of the queue in order, starting now or after `after`. Requires `keep`.
+   * Yields the queue's events (`SeenEvent`) in order, by default from now on. Requires `keep`.
    * @example for await (const { type, task } of emails.events()) console.log(type, task);
    */
   events(options?: EventsOptions): SeenEvents<Result, Out> {
@@ -330,7 +329,7 @@ export class Queue<In, Out = In, Result = unknown, ResultInput = unknown> {
   }
 
   /**
-   * Takes up to `count` tasks, at most 1,024; waits for the first only.
+   * Takes up to `count` tasks, at most 1,024, without waiting for more once it has one.
    * @example const tasks = await emails.popMany(100, { lease: "5m" });
    */
   async popMany(count: number, options?: PopOptions): Promise<Task<Out, ResultInput>[]> {
@@ -367,8 +366,8 @@ export class Queue<In, Out = In, Result = unknown, ResultInput = unknown> {
   }
 
   /**
-   * Runs a handler for each task: returning acknowledges it, throwing gives it back with back-off.
-   * The lease is extended while the handler runs.
+   * Runs a handler for each task, acknowledges the task if the handler returns, and retries it if
+   * the handler throws. The lease is extended while the handler runs.
    * @example await using worker = emails.work({ concurrency: 32 }, (task) => send(task.value));
    */
   work<const Given = never>(handler: ResultHandler<Out, ResultInput, Given>): Worker<Out>;
@@ -414,12 +413,14 @@ export class Queue<In, Out = In, Result = unknown, ResultInput = unknown> {
   }
 
   /**
-   * Lists tasks without leasing them: the next to be delivered, or those in `state` by number.
+   * Lists tasks without leasing them, by default those that would be delivered next. With `state`,
+   * it lists the tasks in that state by number.
    * @example for (const { value } of await emails.peek({ state: "dead" })) console.log(value.to);
    */
   peek(options?: PeekOptions): Promise<SeenTask<Out>[]>;
   /**
-   * Searches until it has found `count` tasks, or has examined all. It does not block the node.
+   * Searches the queue until it has found `count` tasks, or has examined every task. It does not
+   * block the node.
    * @example const [failed] = await emails.peek({ state: "dead", match: "ann", newest: true });
    */
   peek(options: SearchOptions): Promise<FoundTask<Out, Result>[]>;
@@ -483,9 +484,9 @@ export class Queue<In, Out = In, Result = unknown, ResultInput = unknown> {
   }
 
   /**
-   * Drops waiting and delayed tasks, dead tasks, or done tasks with all results and events; returns
-   * how many tasks. Running tasks stay. Prefetched tasks are dropped too, but not counted.
-   * `keepDelayed` spares the delayed tasks.
+   * Drops the tasks in `state`, and returns how many. By default it drops waiting and delayed
+   * tasks. With `"done"`, it also drops all results and events. Running tasks stay. Prefetched
+   * tasks are dropped too, but not counted. `keepDelayed` spares the delayed tasks.
    * @example await emails.purge({ state: "dead" });
    */
   async purge(
@@ -501,8 +502,8 @@ export class Queue<In, Out = In, Result = unknown, ResultInput = unknown> {
   }
 
   /**
-   * Pauses deliveries to all consumers, and recalls their prefetched tasks. Other calls still
-   * work. False if already paused.
+   * Pauses deliveries to all consumers, and takes back the tasks that they have not started. Other
+   * calls still work. False if already paused.
    * @example await emails.pause();
    */
   async pause(options?: WriteOptions): Promise<boolean> {
@@ -532,8 +533,8 @@ export class Queue<In, Out = In, Result = unknown, ResultInput = unknown> {
   }
 
   /**
-   * Makes all tasks that wait for a retry due now, and returns how many. Planned tasks keep their
-   * times. Each retry uses one of its task's attempts.
+   * Ends the delay of every task that waits for a retry, and returns how many. Planned tasks keep
+   * their times. Each retry uses one of its task's attempts.
    * @example const count = await emails.retry();
    */
   async retry(options?: WriteOptions): Promise<number> {

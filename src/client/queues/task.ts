@@ -22,7 +22,7 @@ import { traitsOf } from "../error-traits.ts";
 export interface NackOptions {
   /** How long to wait before redelivery. Default: the task's own `backoff`, or no delay. */
   readonly delay?: Duration | undefined;
-  /** Why it failed, as text or an error. The task keeps it, with the error's stack. */
+  /** Why the task failed, as text or an error. The reason and stack are stored with the task. */
   readonly reason?: unknown;
   /** Marks the task dead immediately, with no further deliveries. */
   readonly dead?: boolean | undefined;
@@ -282,8 +282,8 @@ export class Task<Out, ResultInput = unknown> implements AsyncDisposable {
   }
 
   /**
-   * Stores a `TaskUpdate` for later deliveries and for lists; this object keeps its own value. Await
-   * it before you settle the task. Rejects as {@link ack}.
+   * Changes the `value` or `metadata` that later deliveries and lists get. This object keeps its
+   * own value. Await it before you settle the task. Rejects as {@link ack}.
    * @example await task.update({ value: { ...task.value, to: "bob" } });
    */
   async update(changes: TaskUpdate): Promise<void> {

@@ -31,47 +31,54 @@ import { counterparts, taskCounterparts } from "../counterparts.ts";
 /** Options of `work`. */
 export interface WorkOptions<Out = unknown, DeadOut = Out> {
   /**
-   * Stops this process's earlier worker of the same name, as a hot reload needs. The console shows
-   * it among the queue's workers.
+   * The worker's name, which the console shows. An earlier worker with this name in the same
+   * process is stopped, so a hot reload leaves only one.
    */
   readonly name?: string | undefined;
   /** The maximum number of handlers running at a time. Default 1. */
   readonly concurrency?: number | undefined;
   /**
-   * The maximum number of tasks held, including running ones; at least `concurrency`. Only first
-   * deliveries are prefetched. Default: `concurrency`; up to 256 while the handlers are quick.
+   * The maximum number of tasks held, including running ones; at least `concurrency`. A task is
+   * prefetched only for its first delivery. Default: `concurrency`; up to 256 while the handlers
+   * are quick.
    */
   readonly prefetch?: number | undefined;
   /** The length of a lease, which is extended while the handler runs. Default: the queue's. */
   readonly lease?: Duration | undefined;
   /**
    * A running task stays with this worker until its lease ends, even if the connection is lost. So
-   * after a crash or `close`, it returns only then. Default false.
+   * after a crash or `close`, the task is not redelivered until its lease ends. Default false.
    */
   readonly detached?: boolean | undefined;
-  /** Whether a task that keeps losing its worker runs alone, to spare the others. Default true. */
+  /**
+   * Pauses other work while running a task that keeps losing its worker, so that another crash
+   * costs no other task an attempt. Default true.
+   */
   readonly isolate?: boolean | undefined;
   /**
-   * After this time the handler's signal aborts and the task backs off. A handler that ignores its
-   * signal keeps running beside the next one, and a warning is logged. Default: no limit.
+   * After this time the handler's signal aborts and the attempt fails. A handler that ignores its
+   * signal keeps running beside the next handler, and a warning is logged. Default: no limit.
    */
   readonly timeout?: Duration | undefined;
-  /** The retry delay, doubled per delivery, minus up to 50% jitter. Default 1 s to 5 min. */
+  /**
+   * The delay before a retry. It doubles with each delivery, and jitter shortens it by up to half.
+   * Default 1 s to 5 min.
+   */
   readonly backoff?: BackoffOptions | undefined;
   /** Stops the worker: it takes no more tasks and finishes the running ones. */
   readonly signal?: AbortSignal | undefined;
   /**
-   * Receives handler errors, failed settlements, the error of a full node that delays a result, and
-   * the error that ended the worker. Without it they are logged (`logger` of `open`, else the
-   * console), at most once in ten seconds.
+   * Called when a handler throws, an `ack` or `nack` fails, a full node delays a result, or an
+   * error ends the worker. Without it, errors go to the `logger` of `open` or the console, at most
+   * once in ten seconds.
    *
    * To type its value, declare the parameter, as in `task?: Task<Email>`. A `value` that does not
    * fit the schema throws here too.
    */
   readonly onError?: ((error: unknown, task: Task<Out> | undefined) => void) | undefined;
   /**
-   * Runs at least once for each dead task of the queue, at one worker, also for a task that died in
-   * a crash or before this worker started. Default: none.
+   * A function that one of the queue's workers calls for each dead task, at least once. That
+   * includes tasks that died in a crash, or before this worker started. Default: none.
    *
    * It gets the task and its last recorded error. If it throws, it is tried up to five times. Hooks
    * run beside the handlers, with the same `concurrency` and `timeout`.

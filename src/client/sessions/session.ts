@@ -180,8 +180,8 @@ export class Session<In, Out = In> implements AsyncDisposable {
   }
 
   /**
-   * Hands the session to its handler after this time (default: the kind's delay; 0 = at once). Past
-   * the repeat limit it is dead instead.
+   * Hands the session to its handler after the delay `after` (default: the kind's `delay`; 0 = at
+   * once). Past the repeat limit it is dead instead.
    * @example await session.store("30s");
    */
   async store(after?: Duration, options?: WriteOptions): Promise<StoredResponse> {
@@ -192,8 +192,8 @@ export class Session<In, Out = In> implements AsyncDisposable {
   }
 
   /**
-   * Hands the session to its handler after this time, or at a signal. Unlike `store`, it resets the
-   * repeats, so a session may sleep any number of times.
+   * Hands the session to its handler after `duration`, or when a signal arrives. Unlike `store`, it
+   * resets the repeats, so a session may sleep any number of times.
    * @example await session.sleep("1d");
    */
   async sleep(duration: Duration, options?: WriteOptions): Promise<void> {

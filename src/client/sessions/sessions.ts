@@ -98,13 +98,16 @@ export interface CreateKindOptions extends WriteOptions {
 export interface SessionListOptions extends CallLimits {
   /** Only sessions in this state: `active`, `stored` or `dead`. Default: all. */
   readonly state?: SessionState | undefined;
-  /** Only those with this tag. */
+  /** Only sessions with this tag. */
   readonly tag?: string | undefined;
-  /** Only those with a `lastError`. */
+  /** Only sessions with a `lastError`. */
   readonly failed?: boolean | undefined;
-  /** Only those opened before this moment. */
+  /** Only sessions opened before this moment. */
   readonly createdBefore?: Date | undefined;
-  /** Includes the records. Pages are then limited to 4 MiB, so continue until one is empty. */
+  /**
+   * Includes each session's records. A page then ends at 4 MiB, so keep listing until a page is
+   * empty.
+   */
   readonly steps?: boolean | undefined;
   /** Start after the session with this id. */
   readonly after?: string | undefined;
@@ -272,8 +275,9 @@ export class Sessions<In, Out = In> {
   }
 
   /**
-   * Runs a handler for each due session of this kind: stored, abandoned or silent. The handler gets
-   * all records and returns the next operation, until the session is deleted or stored.
+   * Runs a handler for each session of this kind that is due, or whose owner is gone or silent. The
+   * handler gets all records and returns the next operation, until the session is deleted or
+   * stored.
    * @example
    * await using handling = checkouts.handle({ concurrency: 8 }, async (session) => {
    *   if (session.records.at(-1)?.step !== "reserved") return { delete: true };
@@ -348,7 +352,7 @@ export class Sessions<In, Out = In> {
   }
 
   /**
-   * Rejects new sessions of this kind until it is created again, or a node configured with it
+   * Rejects new sessions of this kind, until `create` is called or a node that configures the kind
    * starts. Existing sessions are still delivered. False if it was already closed. Rejects with
    * NOKIND.
    * @example await checkouts.closeKind();

@@ -51,11 +51,17 @@ export interface StepOptions<Result> {
   readonly attempts?: number | undefined;
   /** The delay after a failed attempt, doubled each time, with jitter. Default 1 s to 5 min. */
   readonly backoff?: BackoffOptions | undefined;
-  /** Whether the last failed attempt throws, or fails the run. Default: as in the workflow. */
+  /**
+   * Whether the step throws, or fails the run, after its last failed attempt. Default: as in the
+   * workflow.
+   */
   readonly onExhausted?: OnExhausted | undefined;
   /** The time limit of one attempt, after which it fails and its signal aborts. Default: none. */
   readonly timeout?: Duration | undefined;
-  /** Compensates for the completed step, in a stopped scope, in `rollback` and after a cancel. */
+  /**
+   * A function that reverses the completed step. It runs when the step's scope is stopped, in
+   * `rollback`, and after a cancel.
+   */
   readonly undo?: ((result: Result, step: StepContext) => unknown) | undefined;
   /** How long a stop waits for the step if it ignores its signal. Default: as in its scope. */
   readonly grace?: Duration | undefined;
@@ -64,16 +70,17 @@ export interface StepOptions<Result> {
 /** Options of a step whose undo can do without its result. */
 export interface UnfinishedStepOptions<Result> extends StepOptions<Result | undefined> {
   /**
-   * Also undoes the step if an attempt threw anything but `FatalError`, timed out, was aborted or
-   * lost its worker. Its undo then gets `undefined` and the step's own `key`. Default: as in its
-   * scope, or false.
+   * Also undoes a step that has no result but may have had an effect. That is the case if an
+   * attempt timed out, was aborted, lost its worker, or threw anything but `FatalError`. In
+   * `undo(result, { key })`, `result` is then `undefined`, and `key` is the step's idempotency key.
+   * Default: as in its scope, or false.
    */
   readonly undoUnfinished: boolean;
 }
 
 /** Options of `ctx.child`. */
 export interface ChildOptions<Result> {
-  /** Compensates for the finished child. It runs as a step of the parent. */
+  /** A function that reverses the finished child. It runs as a step of the parent. */
   readonly undo?: ((result: Result, step: StepContext) => unknown) | undefined;
 }
 
@@ -87,7 +94,10 @@ export interface TaskCallOptions<Result> {
   readonly maxDeliveries?: number | undefined;
   /** Overrides the `backoff` of the queue's workers. */
   readonly backoff?: BackoffOptions | undefined;
-  /** Whether a task that dies of its failures throws, or fails the run. Default: as in the workflow. */
+  /**
+   * Whether `ctx.task` throws, or fails the run, when the task has used up its attempts. Default:
+   * as in the workflow.
+   */
   readonly onExhausted?: OnExhausted | undefined;
   /** The task's priority. Default 0. */
   readonly priority?: Int64 | undefined;
@@ -98,11 +108,11 @@ export interface TaskCallOptions<Result> {
   /** A time instead of `delay`: a Date, RFC 3339 text or milliseconds since 1970. */
   readonly at?: Date | string | number | undefined;
   /**
-   * The task is dropped this long after the push, unless a consumer holds it then. So it must be
-   * longer than the wait for `delay` or `at`.
+   * The task is dropped this long after the push, unless a consumer holds it at that moment. The
+   * expiry must be longer than the wait for `delay` or `at`.
    */
   readonly expiry?: Duration | undefined;
-  /** Compensates for the finished task. It runs as a step of the run. */
+  /** A function that reverses the finished task. It runs as a step of the run. */
   readonly undo?: ((result: Result, step: StepContext) => unknown) | undefined;
   /** How long a stop waits for a handler that ignores its signal. Default: as for a step. */
   readonly grace?: Duration | undefined;
@@ -111,8 +121,10 @@ export interface TaskCallOptions<Result> {
 /** Options of a task whose undo can do without its result. */
 export interface UnfinishedTaskOptions<Result> extends TaskCallOptions<Result | undefined> {
   /**
-   * Also undoes a task that was delivered, unless its only attempt threw a `FatalError`. Its undo
-   * then gets `undefined`, and the task's `idempotencyKey` as `key`. Default false, in any scope.
+   * Also undoes a task that was delivered but has no result, since it may have had an effect. A
+   * task whose only attempt threw `FatalError` is not undone. In `undo(result, { key })`, `result`
+   * is `undefined` for an unfinished task, and `key` is the `task.idempotencyKey` that its handler
+   * saw. Default false, even if the scope sets it.
    */
   readonly undoUnfinished: boolean;
 }
@@ -124,7 +136,8 @@ export interface ScopeOptions {
   /** How long a stop waits for a step or task that ignores its signal. Default 30 s. */
   readonly grace?: Duration | undefined;
   /**
-   * Sets `undoUnfinished` for its steps, whose undos must then accept `undefined`. Default false.
+   * Sets `undoUnfinished` for the scope's steps. Their undos must accept `undefined` as the result.
+   * Default false.
    */
   readonly undoUnfinished?: boolean | undefined;
 }
@@ -140,8 +153,8 @@ export interface MapOptions<Item> {
 /** Options of `ctx.waitFor` and `ctx.answer`. */
 export interface WaitOptions {
   /**
-   * After this time, or at this date, the wait resolves with `undefined`. It is compared with the
-   * time when the signal was sent, however late the worker runs.
+   * After this time, or at this date, the wait resolves with `undefined`. A signal that was sent in
+   * time is still received, however late the worker runs.
    */
   readonly timeout: Duration | Date;
 }
@@ -185,8 +198,8 @@ export interface WorkflowContext<Types extends WorkflowTypes = WorkflowTypes> {
   /** Whether half of the history's space beside its input is used. A loop should then restart. */
   readonly isLong: boolean;
   /**
-   * The time at which the code began or last received an outcome, in ms since 1970. Each replay
-   * gets the same time.
+   * Returns when the code last received a call's outcome, or else when it began, in ms since 1970.
+   * Each replay gets the same time.
    * @example await ctx.sleep(new Date(ctx.now() + 60_000));
    */
   now(): number;
@@ -252,8 +265,9 @@ export interface WorkflowContext<Types extends WorkflowTypes = WorkflowTypes> {
     options: WaitOptions,
   ): Promise<NamedSignal<Types, Name> | undefined>;
   /**
-   * Waits for one question of `ask`, and gives its caller the result or the error of `work`, which
-   * is workflow code. Resolves with the name in both cases, or with `undefined` on timeout.
+   * Waits for one question from `ask`, and answers it with the result or error of `work`. `work` is
+   * workflow code, not a step. Resolves with the name in both cases, or with `undefined` on
+   * timeout.
    * @example await ctx.answer("status", () => "packed", { timeout: "1h" });
    */
   answer<Name extends QuestionName<Types>>(
@@ -328,9 +342,9 @@ export interface WorkflowContext<Types extends WorkflowTypes = WorkflowTypes> {
    */
   atomic<T>(name: string, record: ((group: Group) => T) & Synchronous<T>): Promise<void>;
   /**
-   * Runs `work` with a `ctx` of its own, whose calls end with it. If `work` throws or times out,
-   * they are all stopped and undone before the scope throws. If it returns, only its open calls
-   * are.
+   * Runs `work` with a `ctx` of its own, and stops the open calls of that `ctx` when `work` ends.
+   * If `work` throws or times out, all its calls are undone before the scope throws. If it returns,
+   * only the calls that were still open are undone.
    * @example
    * await ctx.scope("payment", { timeout: "10m" }, async (inner) => {
    *   await inner.step("charge", ({ key }) => charge(key), { undo: refund });
@@ -368,8 +382,9 @@ export interface WorkflowContext<Types extends WorkflowTypes = WorkflowTypes> {
   ): Promise<Result[]>;
 
   /**
-   * Stops the open children, tasks, scopes and steps with an undo, and then runs the undos of this
-   * scope in reverse order. Throws if one of them fails.
+   * Stops the open calls that may need undoing, and then runs this scope's undos in reverse order.
+   * Those calls are children, tasks, inner scopes, and steps that have an undo. Throws if an undo
+   * fails.
    * @example
    * if ((await ctx.waitFor(["approved", "declined"])).name === "declined") await ctx.rollback();
    */

@@ -95,32 +95,39 @@ export interface WorkflowOptions<
   Events extends Schema = undefined,
   Questions extends QuestionSchemas = undefined,
 > {
-  /** The schema of its input. */
+  /** The schema of a run's input. */
   readonly input?: Input;
-  /** The schema of its result. */
+  /** The schema of a run's result. */
   readonly result?: Result;
-  /** The schemas of its signals, by name. If set, other signal names are rejected. */
+  /** The schema of each signal, by name. If set, other signal names are rejected. */
   readonly signals?: Signals;
-  /** The schemas `{ question, answer }` by name; both are optional. If set, other names are rejected. */
+  /**
+   * The schemas `{ question, answer }` of each question, by name. You may omit either schema. If
+   * set, other question names are rejected.
+   */
   readonly questions?: Questions;
-  /** The schema of the values that its steps emit. */
+  /** The schema of the values that steps emit. */
   readonly events?: Events;
   /**
    * Bytes of events that a run keeps, up to 16 MiB; the oldest are dropped first. Default 1 MiB.
    */
   readonly eventsBytes?: number | undefined;
   /**
-   * With `"fail"`, a call that has used up its attempts fails the run instead of throwing, so the
-   * code does not react to an outage. A step or task may override it. Default `"throw"`.
+   * What a step or task does after its last failed attempt. `"throw"` throws the error to the
+   * workflow's code. `"fail"` fails the run, so that no `catch` reacts to an outage. A step or task
+   * may override the option. Default `"throw"`.
    */
   readonly onExhausted?: OnExhausted | undefined;
-  /** The version of its code, from 1. A run keeps the one that it was started with. Default 1. */
+  /**
+   * The version of the workflow's code, from 1. A run keeps the version that it started with.
+   * Default 1.
+   */
   readonly version?: number | undefined;
   /** How long the id and result of a finished run are kept, at least 1 s. Default 1 day. */
   readonly keep?: Duration | undefined;
   /**
-   * Bytes of the histories and events of finished runs kept per partition; the oldest are dropped
-   * first. Default 256 MiB, or 4 MiB in memory.
+   * How many bytes each partition keeps of the histories and events of finished runs. The oldest
+   * are dropped first. Default 256 MiB, or 4 MiB in memory.
    */
   readonly keepBytes?: number | undefined;
   /**
@@ -131,8 +138,8 @@ export interface WorkflowOptions<
    */
   readonly keepFailed?: KeepFailed | undefined;
   /**
-   * The history size in bytes, up to 14 MiB, beyond which a run fails before its next call. A higher
-   * value also allows more than 4,096 calls. Default 4 MiB.
+   * The maximum size of a run's history in bytes, up to 14 MiB. A run that exceeds it fails before
+   * its next call. A value above the default also raises the limit of 4,096 calls. Default 4 MiB.
    */
   readonly maxBytes?: number | undefined;
   /** How long a worker may go without a heartbeat before it loses its runs. Default 30 s. */
@@ -321,20 +328,22 @@ export function parsed(text: string | undefined): unknown {
 /** Options of `start` that also apply in an atomic group. */
 export interface NewRunOptions {
   /**
-   * The run's id, unique in its workflow until `keep` after the run ends. Up to 64 bytes, or 200
-   * with a `{tag}` that decides its partition. Default: a generated id.
+   * The run's id, unique in its workflow. The id is free again once the run has ended and `keep`
+   * has passed. Up to 64 bytes, or 200 if it has a `{tag}`. Default: a generated id.
    */
   readonly id?: string | undefined;
-  /** How long the run waits before its code begins. Signals do not shorten that. Default: none. */
+  /**
+   * How long the run waits before its code begins. Signals do not shorten the delay. Default: none.
+   */
   readonly delay?: Duration | undefined;
   /**
-   * Cancels the run if it is still open this long after its delay, restarts included. Default:
-   * none.
+   * Cancels the run if it is still open this long after its `delay` ends. A restart does not reset
+   * the time. Default: none.
    */
   readonly timeout?: Duration | undefined;
   /**
-   * The runs of a group execute one at a time, in order. It must equal the `{tag}` of the id; a
-   * generated id gets it. Default: none.
+   * The runs of a group execute one at a time, in order. If you pass an `id`, its `{tag}` must be
+   * the group's name. A generated id gets that tag. Default: none.
    */
   readonly group?: string | undefined;
 }
@@ -349,8 +358,8 @@ export const newRunNames: NamesOf<NewRunOptions> = {
 /** The option of `signal` that starts the run if need be. */
 export interface StartingOptions<Input> {
   /**
-   * The input of a new run, or `null`. If the run is missing or finished, the signal starts it. If
-   * its code returns without consuming the signal, it restarts with this input.
+   * The input of a new run, or `null`. If the run is missing or finished, the signal starts it with
+   * this input. A run that returns without consuming the signal restarts with this input too.
    */
   readonly start: Input;
 }

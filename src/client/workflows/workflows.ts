@@ -85,7 +85,7 @@ export interface CancelOptions extends WriteOptions {
 export interface CancelDryRun {
   /** The calls whose undos would run, those of unfinished children included. */
   readonly undos: readonly AwaitedCall[];
-  /** The number of calls beyond the limit of that list. */
+  /** How many further calls did not fit into the list. */
   readonly omitted: number;
 }
 
@@ -97,13 +97,13 @@ export interface RetryOptions extends WriteOptions {
    */
   readonly force?: boolean | undefined;
   /**
-   * Repeats exactly these calls, as `get` names them. All others keep their outcomes. If two types
-   * of call share a name, put the type first, as in `step:charge`.
+   * Repeats exactly these calls, as `get` names them. All other calls keep their outcomes. If calls
+   * of two types share a name, put the type first, as in `step:charge`.
    */
   readonly only?: readonly string[] | undefined;
   /**
-   * Goes back to this call. It runs again, and so do all calls that were made after it ended, even
-   * those that have succeeded. Nothing is undone.
+   * Repeats the call with this name, and all calls that were made after it ended, even successful
+   * ones. Nothing is undone.
    */
   readonly from?: string | undefined;
   /** Lists what the retry would do, instead of doing it. Default false. */
@@ -112,11 +112,17 @@ export interface RetryOptions extends WriteOptions {
 
 /** The result of `retry` with `dryRun`. */
 export interface DryRun {
-  /** Each started call that would run again or may be set aside, those of children included. */
+  /**
+   * The started calls, also of children, that would run again or that the code might no longer
+   * make.
+   */
   readonly calls: readonly RetriedCall[];
-  /** The number of calls beyond the limit of that list. */
+  /** How many further calls did not fit into the list. */
   readonly omitted: number;
-  /** Present if the code has gone on after a failure that would be repeated, or if the run is past its timeout. */
+  /**
+   * Present if the retry would repeat a failed call after which the code has made further calls.
+   * Also present if the run is past its timeout.
+   */
   readonly warning?: string;
 }
 
@@ -134,7 +140,7 @@ export interface RunListOptions extends CallLimits {
   readonly prefix?: string | undefined;
   /** Lists the newest runs first, across all partitions. Default false. */
   readonly newest?: boolean | undefined;
-  /** The `cursor` of the last run of the previous page, from a list in the same order. */
+  /** The `cursor` of the last run of the previous page, listed with the same value of `newest`. */
   readonly after?: string | undefined;
   /** The maximum number of runs, 1 to 1,000. Default 100. */
   readonly count?: number | undefined;
@@ -286,7 +292,7 @@ export class Workflows<Types extends WorkflowTypes = WorkflowTypes> {
     options: WriteOptions & StartingOptions<Types["input"]["in"]>,
   ): Promise<Signalled>;
   /**
-   * Sends a signal to one item of a map. Its name begins with the map's name and the item's key.
+   * Sends a signal to one item of a map, under a name such as `MAP/KEY/SIGNAL`.
    * @example await orders.signal("order-7", "pack/pear/approved", { by: "ann" });
    */
   signal<Name extends keyof Types["signals"] & string>(
@@ -323,9 +329,9 @@ export class Workflows<Types extends WorkflowTypes = WorkflowTypes> {
   }
 
   /**
-   * Asks a run, and returns the result or throws the error of its function in `ctx.answer`. Rejects
-   * with RUNSTATE if the run does not take the question, and with UNKNOWNOUTCOME if it has taken it
-   * and gives no answer.
+   * Sends a question to a run, and returns the answer from the run's `ctx.answer`. It throws the
+   * error of the answering function, if any. Rejects with RUNSTATE if the run does not take the
+   * question, and with UNKNOWNOUTCOME if it has taken it and gives no answer.
    * @example const status = await orders.ask("order-7", "status");
    */
   ask<Name extends QuestionName<Types>>(
@@ -387,7 +393,8 @@ export class Workflows<Types extends WorkflowTypes = WorkflowTypes> {
 
   /**
    * Reads a run: its `input`, `result`, unused `signals`, what it waits for, and each `SeenStep`
-   * with its times, attempts and errors.
+   * with its times, attempts and errors. `input` and `result` are returned as stored, so they have
+   * the input types of their schemas.
    * @example const { state, steps } = await orders.get("order-7");
    */
   async get(
@@ -441,8 +448,9 @@ export class Workflows<Types extends WorkflowTypes = WorkflowTypes> {
   }
 
   /**
-   * Lists runs by partition and oldest first, or else the newest first. A page is short only if no
-   * further run matches. A search by `prefix` may examine every run, but does not block the node.
+   * Lists runs, by default one partition after another and oldest first in each. A page is short
+   * only if no further run matches. A search by `prefix` may examine every run, but does not block
+   * the node.
    * @example const failed = await orders.list({ state: "failed", prefix: "order-", newest: true });
    */
   async list(options?: RunListOptions): Promise<readonly RunInfo[]> {
@@ -536,8 +544,9 @@ export class Workflows<Types extends WorkflowTypes = WorkflowTypes> {
   }
 
   /**
-   * Replays every unfinished run with this code, without running a step, and lists the runs that it
-   * would block, or whose failed call it no longer makes. Not in browsers.
+   * Tests new code against the histories of all unfinished runs, without running a step. It lists
+   * the runs that the code would block, and those whose failed call it no longer makes. Not in
+   * browsers.
    * @example for (const { id, reason } of await orders.check(newCode)) console.error(id, reason);
    */
   async check(code: WorkflowFunction<Types>, options?: CallLimits): Promise<readonly BlockedRun[]> {

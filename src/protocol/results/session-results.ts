@@ -52,7 +52,7 @@ export type KindInfo = {
   readonly maxRepeats: number;
   /** The maximum total size of a session's records. */
   readonly maxBytes: number;
-  /** How long an owner may be silent before it loses the session. */
+  /** How long a session's owner may go without a write or heartbeat before it loses the session. */
   readonly silenceMs: number;
   /** True if the kind accepts no new sessions. */
   readonly closed: boolean;
