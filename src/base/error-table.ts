@@ -58,7 +58,7 @@ export const errorKinds = {
     status: 409,
     retryable: false,
     meaning:
-      "The item already exists. Either NX was given for an existing record, another task has this key, a run with this id has a different input, a schedule's last firing is unfinished, or another session kind has this number.",
+      "The item already exists. For a record, NX was given. For a task, another task has its key. For a run, its id is in use with a different input. For a schedule, its last firing is unfinished. For a session kind, another kind has its number.",
   },
   NOTFOUND: {
     status: 404,
@@ -87,13 +87,13 @@ export const errorKinds = {
     status: 409,
     retryable: false,
     meaning:
-      "A queue with this name already exists. With IFABSENT, this means that the existing queue lacks some of the priorities or has another order. Alter it to add priorities.",
+      "A queue with this name already exists. With IFABSENT, you get this error only if the existing queue lacks some requested priorities, or delivers them in another order. To add priorities, alter the queue.",
   },
   BADPRIORITYRANGE: {
     status: 400,
     retryable: false,
     meaning:
-      "The priority range is invalid. Its minimum exceeds its maximum, a bound is missing, it is too wide for the queue type, or an alter would remove priorities or reverse their order.",
+      "The priority range is invalid. Give both a minimum and a maximum, with the minimum not above the maximum. A queue of type `range` is limited to `priorityRangeMaxCount` priorities, and type `fifo` allows no range. When you alter a queue, you cannot remove priorities or reverse their order.",
   },
   BADMAXSIZE: {
     status: 400,
@@ -179,7 +179,7 @@ export const errorKinds = {
     status: 409,
     retryable: false,
     meaning:
-      "The epoch is stale. The session was stored or has a new owner, so stop working on it.",
+      "The epoch is stale. You no longer own the session, because it was stored or has a new owner. Stop working on it.",
   },
   SESSIONTOOLONG: {
     status: 413,
@@ -217,7 +217,7 @@ export const errorKinds = {
     status: 404,
     retryable: false,
     meaning:
-      "The run has no question with this id. It was never asked, or its outcome has expired.",
+      "The run has no question with this id. The question was never asked, or its outcome has expired.",
   },
   RUNSTATE: {
     status: 409,
@@ -235,7 +235,7 @@ export const errorKinds = {
     status: 409,
     retryable: false,
     meaning:
-      'The error of a run whose call with `onExhausted: "fail"` has used up its attempts. Nothing is undone, and a retry of the run continues that call.',
+      'A call has used up its attempts. Its run has failed, because the call has `onExhausted: "fail"`. Nothing is undone. Retry the run to continue that call.',
   },
   NOKIND: {
     status: 404,
@@ -297,7 +297,8 @@ export const errorKinds = {
   HISTORYTRIMMED: {
     status: 410,
     retryable: false,
-    meaning: "The requested part of the document's history has been trimmed. See `history-days`.",
+    meaning:
+      "The requested part of the document's history has been trimmed. The setting `history-days` says how long history is kept.",
   },
   NOMEMBER: {
     status: 404,
@@ -327,7 +328,7 @@ export const errorKinds = {
     status: 409,
     retryable: false,
     meaning:
-      "The request was already executed, but its response was too large or invalid, or is no longer kept. It was not executed again; read the data to see the result.",
+      "The request was already executed, but its response was too large or invalid, or is no longer kept. The request was not executed again. Read the data to see the result.",
   },
   REQUESTREUSED: {
     status: 409,
@@ -339,7 +340,7 @@ export const errorKinds = {
     status: 409,
     retryable: true,
     meaning:
-      "The request id names an earlier write that has not been applied. Nothing was changed. Only Truba's library sends such ids, and it resends both writes in order.",
+      "The request id names an earlier write that has not been applied. Nothing was changed. Only Truba's library sends such ids. It handles this error by resending both writes in order.",
   },
   // Access
   NOAUTH: {
@@ -408,7 +409,7 @@ export const errorKinds = {
     status: 507,
     retryable: true,
     meaning:
-      "There is not enough disk space for new data. Nothing was changed. Reads and deletions still work, and so do pops and results while the reserve lasts.",
+      "There is not enough disk space for new data. Nothing was changed. Reads and deletions still work. Workers can take and finish tasks until the disk space reserved for that is used up.",
   },
   MEMORYFULL: {
     status: 507,
@@ -420,7 +421,7 @@ export const errorKinds = {
     status: 503,
     retryable: true,
     meaning:
-      "A majority of the partition's voters, or the PostgreSQL database, is unreachable, or a value on disk cannot be read at the moment. Nothing was changed.",
+      "The data is unavailable at the moment. In a cluster, a majority of the partition's voting replicas may be unreachable. With a PostgreSQL log, the database may be unreachable. On any node, a value on disk may be unreadable. Nothing was changed.",
   },
   BADCHANGE: {
     status: 409,
@@ -432,13 +433,13 @@ export const errorKinds = {
     status: 421,
     retryable: true,
     meaning:
-      "This node cannot serve the partition at the moment. It has no replica of it, or the leader is changing. Nothing was changed.",
+      "This node cannot serve the partition at the moment. Either the node has no replica of the partition, or the partition's leader is changing. Nothing was changed.",
   },
   LOADING: {
     status: 503,
     retryable: true,
     meaning:
-      "The node is still starting or catching up, or its full disk keeps it from following the log. It may also be unable to read a document's files at the moment. Nothing was changed.",
+      "The node is still starting or catching up, or its full disk keeps it from following the log. A request for a document also gets this error while the document's files cannot be read. Nothing was changed.",
   },
   UNKNOWNOUTCOME: {
     status: 504,
@@ -460,26 +461,26 @@ export const errorKinds = {
     status: 503,
     retryable: true,
     meaning:
-      "The node has stopped because it can no longer make writes durable. The request was not executed. In a database that was opened without `shared`, the message names the cause, and a retry cannot succeed.",
+      "The node has stopped because it can no longer make writes durable. The request was not executed. If you opened the database without `shared`, a retry cannot succeed, and the message says why the node stopped.",
   },
   NOTARCHIVED: {
     status: 504,
     retryable: true,
     meaning:
-      "The writes did not reach the archive in time. Nothing was undone: they are on the node's disk, and the upload goes on. The message names the lag and its cause. Repeat the wait, not the writes. From `close`, with `restore`: the database is closed, and its directory must be opened again to upload the rest.",
+      "The writes did not reach the archive in time. Nothing was undone: they are on the node's disk, and the upload goes on. The message says how far the archive is behind, and why. Call `db.archived()` again, but do not repeat the writes. With the archive's setting `restore`, `close` can also reject with this error. The database is then closed: open its directory again to upload the rest.",
   },
   // Data at rest
   DATALOCKED: {
     status: 500,
     retryable: true,
     meaning:
-      "Another process is using the data directory. The message identifies that process. Nothing was opened. Processes on one machine can all use it with open(directory, { shared: true }). It is also the cause of an emergency stop if the open directory was deleted, replaced or taken over.",
+      "Another process is using the data directory. The message identifies that process. Nothing was opened. To share the directory among the processes of one machine, use open(directory, { shared: true }). A running node also stops with this error if its directory is deleted, replaced or taken over.",
   },
   DATADAMAGED: {
     status: 500,
     retryable: false,
     meaning:
-      "Acknowledged data on disk is damaged or missing. The message says which data is affected and where. A damaged value fails only the requests for its item; with other damage the node refuses to start.",
+      "Acknowledged data on disk is damaged or missing. The message says which data is affected and where. If one value is damaged, such as a task's payload, only the requests for that item fail. With any other damage, the node refuses to start.",
   },
   DATAVERSION: {
     status: 500,

@@ -12,7 +12,10 @@ export const limits = {
   tagMaxBytes: 64,
   /** Maximum length of a request id. */
   requestIdMaxBytes: 64,
-  /** The earlier writes that one request id can name. A group that follows more waits for them. */
+  /**
+   * Maximum earlier writes that a request id can name to keep their order. An atomic group that
+   * depends on more waits for them.
+   */
   earlierWritesMaxCount: 8,
   /** Maximum time to live of a record: 100 years. */
   expiryMaxSeconds: 3_155_760_000,
@@ -42,23 +45,31 @@ export const limits = {
   deliveriesDefaultCount: 20,
   /** Highest delivery limit that can be set on a queue. */
   deliveriesMaxCount: 1_000_000,
-  /** A task or session that has lost this many workers in a row runs alone. */
+  /**
+   * A task or session that loses its worker this many times in a row
+   * [runs alone](attempts.md#work-that-crashes-its-process).
+   */
   taskLossesBeforeIsolationCount: 3,
-  /** The `onDead` hook of a task is given up after it has thrown this many times. */
+  /** A task's `onDead` hook is not retried after it has thrown this many times. */
   onDeadFailuresMaxCount: 5,
-  /** It is also given up after this many starts, in case it crashes its worker. */
+  /** Maximum starts of a task's `onDead` hook, in case it crashes its worker. */
   onDeadStartsMaxCount: 10,
-  /** An `onDead` hook runs alone after it has lost this many workers. */
+  /**
+   * An `onDead` hook that loses its worker this many times
+   * [runs alone](attempts.md#work-that-crashes-its-process).
+   */
   onDeadLossesBeforeIsolationCount: 2,
-  /** The delay after the first failure of an `onDead` hook. Each further one is four times as long. */
+  /** Delay before the first retry of an `onDead` hook. Each further delay is four times as long. */
   onDeadBackoffMs: 1_000,
-  /** How long `keepDead` spares a dead task whose `onDead` hook has not ended: one day. */
+  /** How long `keepDead` waits for a task's `onDead` hook before it removes the task: one day. */
   onDeadWaitMaxMs: 86_400_000,
   /** Maximum delay of a task or a session: ten years. */
   delayMaxMs: 315_576_000_000,
-  /** Default cap on a back-off. A longer first delay raises the cap to 16 times that delay. */
+  /**
+   * Default `backoff.max`. If `backoff.first` is longer than this, the default is 16 times `first`.
+   */
   backoffDefaultMaxMs: 300_000,
-  /** Default first delay of a back-off. */
+  /** Default `backoff.first`: the delay before the first retry. */
   backoffDefaultFirstMs: 1_000,
   /** Maximum length of a deduplication id. */
   dedupIdMaxBytes: 1_024,
@@ -82,51 +93,76 @@ export const limits = {
   pushMaxCount: 5_000,
   /** Maximum total payload size of one bulk push. */
   pushMaxBytes: 4_194_304,
-  /** Default number of tasks in one call of `workBatches`. */
+  /** Default number of tasks in a batch of `workBatches`. */
   taskBatchDefaultCount: 100,
-  /** Default time for which such a call waits to become full. */
+  /** Default time that `workBatches` waits for a batch to fill. */
   taskBatchWaitDefaultMs: 100,
-  /** How many queues a client may remember beyond twice those that it has in use. */
+  /** A client forgets its unused queues once it knows this many, plus twice the number in use. */
   unusedQueuesKeptCount: 64,
-  /** Maximum single pushes that the library sends as one request. */
+  /** Maximum single pushes that the library combines into one request. */
   pushBatchMaxCount: 256,
-  /** Maximum total payload size of such a request. Larger ones span several reads of the node. */
+  /** Maximum total payload size of the pushes that the library combines into one request. */
   pushBatchMaxBytes: 32_768,
-  /** A push with a larger payload is sent alone. */
+  /** A push with a larger payload is not combined with other pushes. */
   batchedPushMaxBytes: 16_384,
-  /** Maximum tasks in one atomic part of a `pushEach`. */
+  /** Maximum tasks in one part of a `pushEach`. Each part is stored atomically. */
   pushPartMaxCount: 1_000,
-  /** Maximum size of the payloads and metadata of such a part, so that it always fits a MULTI. */
+  /** Maximum size of the payloads and metadata in one part of a `pushEach`. */
   pushPartMaxBytes: 1_048_576,
-  /** Maximum input of `truba queue pusheach`, which checks all of it in memory. */
+  /** Maximum input of `truba queue pusheach`, which checks the whole input in memory. */
   pushFileMaxBytes: 268_435_456,
   /** Maximum length of a task group name. */
   taskGroupMaxBytes: 128,
   /** Maximum non-empty task groups per queue. Beyond it, a push with a group gets QUEUEFULL. */
   taskGroupsMaxCount: 2_000_000,
-  /** How many of its largest groups the console lists for a queue. */
+  /** The console lists this many of a queue's largest task groups. */
   listedGroupsMaxCount: 20,
   /** Maximum size of a task's progress value. */
   progressMaxBytes: 1_024,
   /** Number of most recent failures that are kept with a task. */
   failuresKeptCount: 10,
-  /** Number of failed tasks in a partition from which `failuresMaxBytes` applies. */
+  /** `failuresMaxBytes` applies once a partition has more failed tasks than this. */
   failuresWholeMaxItems: 1_024,
-  /** Size of a task's failures without their shared text, above which earlier ones are shortened. */
+  /**
+   * Space for one task's [failures](attempts.md#what-a-failure-records), not counting text that
+   * they share with others. Beyond it, earlier failures are shortened.
+   */
   failuresMaxBytes: 280,
-  /** Number of shared failure texts beyond which a nearly full partition stores no new one. */
+  /**
+   * Similar failures share one stored text. A nearly full partition adds no text once it has this
+   * many.
+   */
   failureSamplesMaxCount: 64,
-  /** Credit of a queue or kind in a nearly full partition. A success earns 1; failures spend it. */
+  /**
+   * Maximum credit of a queue or session kind in a nearly full partition. Each success earns 1, and
+   * recording a failure spends credit. Without credit, its
+   * [circuit breaker](../operations/memory.md#in-an-outage) opens.
+   */
   failureCredit: 256,
-  /** Pause between the probes of a queue or kind that has no credit. */
+  /**
+   * Pause between trial deliveries while the
+   * [circuit breaker](../operations/memory.md#in-an-outage) of a queue or session kind is open.
+   */
   failureProbeMs: 1_000,
-  /** The same pause after a retry, whose failure needs no more memory. */
+  /**
+   * Replaces `failureProbeMs` after work has failed again, since a repeated failure needs no more
+   * memory.
+   */
   failureRetryProbeMs: 10,
-  /** Longest extra delay of work whose failure was not recorded. */
+  /**
+   * Maximum extra delay of work whose failure a nearly full node
+   * [could not record](../operations/memory.md#in-an-outage).
+   */
   failureDelayMaxMs: 300_000,
-  /** Number of kept events from which a queue waits for their expiry while results are refused. */
+  /**
+   * While a full node refuses results, a queue with this many kept events may stop delivering until
+   * some expire.
+   */
   keptEventsWhenFullCount: 256,
-  /** How often such a queue checks whether the `keepDone` of its next task would make room. */
+  /**
+   * How often a queue that `keptEventsWhenFullCount` has stopped checks whether its next task's
+   * `keepDone` would free memory. It applies only until an upgrade is finished.
+   */
   keptRoomCheckMs: 10_000,
   /** Highest rate limit that can be set on a queue, in deliveries per period. */
   rateMaxCount: 1_000_000,
@@ -136,39 +172,53 @@ export const limits = {
   keepMaxMs: 2_592_000_000,
   /** Maximum events kept per queue. Older ones are dropped, unless `keepDone` keeps their task. */
   keptEventsMaxCount: 1_000_000,
-  /** Lowest `maxEvents`. The `empty` event of an ack must not displace its `done` event. */
+  /** Lowest `maxEvents`. One ack can add two events, `done` and `empty`, and both must fit. */
   keptEventsMinCount: 2,
-  /** How long events beyond `maxEvents` stay around a purge, so that readers can catch up. */
+  /**
+   * A purge can add events faster than clients read them. Events beyond `maxEvents` then
+   * [stay this much longer](queues-and-sessions.md#the-limit-on-events).
+   */
   displacedEventsGraceMs: 10_000,
   /** The `maxEvents` that `truba/bullmq` gives a queue, unless `streams.events.maxLen` is higher. */
   jobEventsDefaultCount: 20_000,
   /** Maximum tasks or sessions in one pop, take or acknowledgement. */
   takeMaxCount: 1_024,
-  /** The library sends the results of tasks in one request if each has at most this size. */
+  /** The library combines task results of up to this size into one request. */
   batchedResultMaxBytes: 1_024,
   /** Maximum total payload size of one pop. The first task is returned regardless of its size. */
   takeMaxBytes: 4_194_304,
-  /** Handlers in a row that must be quick before a worker prefetches by default. */
+  /**
+   * By default, a worker begins to [prefetch](queues-and-sessions.md#prefetching) after this many
+   * quick handler calls in a row.
+   */
   prefetchProofCount: 8,
-  /** How much work such a worker prefetches, at the recent speed of its handlers. */
+  /** By default, a worker prefetches as many tasks as it can handle in this time. */
   prefetchWorkMs: 50,
-  /** Number of held tasks, running ones included, at which it stops prefetching. */
+  /**
+   * By default, a worker stops prefetching when it holds this many tasks, including running ones.
+   */
   prefetchMaxCount: 256,
-  /** Maximum total payload size of the tasks that it has prefetched. */
+  /** Maximum total payload size that a worker prefetches by default. */
   prefetchMaxBytes: 4_194_304,
-  /** How long one of them may wait for a handler before they all go back. */
+  /** By default, a worker returns all prefetched tasks when one has waited this long to start. */
   prefetchWaitMaxMs: 100,
   /** How long a worker starts one handler after another before it yields to the event loop. */
   handlerSliceMs: 2,
   /** How many handlers a worker starts one after another before it yields to the event loop. */
   handlerSliceMaxCount: 256,
-  /** The same for a worker without `prefetch`, if its node is in another process. */
+  /**
+   * Replaces `handlerSliceMaxCount` for a worker without `prefetch` whose node is in another
+   * process.
+   */
   pipelinedSliceMaxCount: 86,
   /** Maximum time that a pop or take can wait for work. */
   waitMaxMs: 60_000,
   /** Maximum subscriptions per connection. */
   connectionSubscriptionsMaxCount: 1_024,
-  /** Maximum runs whose result or events one connection can await, beside its subscriptions. */
+  /**
+   * Maximum runs whose result or events one connection can await. They do not count as
+   * subscriptions.
+   */
   connectionResultsMaxCount: 65_536,
   /** Maximum waiting pops, takes and subscriptions per node. Further ones get OVERLOADED. */
   waitersMaxCount: 100_000,
@@ -186,7 +236,7 @@ export const limits = {
   taskSearchMaxBytes: 262_144,
 
   // Sessions
-  /** Maximum open session kinds and workflows together. */
+  /** Maximum session kinds and workflows together, not counting closed kinds. */
   kindsMaxCount: 256,
   /** Maximum length of a session kind's name. */
   kindNameMaxBytes: 64,
@@ -194,7 +244,7 @@ export const limits = {
   sessionRecordsMaxCount: 4_096,
   /** Default limit on the total size of a session's records. */
   sessionDefaultBytes: 1_048_576,
-  /** Highest limit on the total size of a session's records that can be set on a kind. */
+  /** Highest limit that a session kind can set on the total size of a session's records. */
   sessionMaxBytes: 16_777_216,
   /** Default number of repeats after which a session becomes dead. */
   repeatsDefaultCount: 20,
@@ -202,7 +252,7 @@ export const limits = {
   repeatDelayDefaultMs: 5_000,
   /** Default random jitter for `repeatDelayDefaultMs`. */
   repeatSpreadDefaultMs: 1_000,
-  /** Default silence timeout: an active session whose owner is silent this long counts as hung. */
+  /** Default `silence`. A session counts as hung if its owner sends nothing for this long. */
   silenceDefaultMs: 30_000,
   /** Minimum silence timeout that can be set on a kind. */
   silenceMinMs: 1_000,
@@ -210,15 +260,15 @@ export const limits = {
   // Workflows
   /** Maximum length of a run id. An id without a `{tag}` is limited to `tagMaxBytes`. */
   runIdMaxBytes: 200,
-  /** The runs on a page of a list, unless the request has a count. */
+  /** Default number of runs in one page of a listing. */
   runListDefaultCount: 100,
-  /** The runs that one request examines in a search by prefix, which takes a few milliseconds. */
+  /** Maximum runs that one request examines in a search by prefix. */
   runSearchMaxCount: 4_096,
-  /** The default limit of `clock.until`, in real time. */
+  /** Default timeout of `clock.until` in tests, in real time. */
   clockUntilDefaultMs: 20_000,
-  /** The real time that `clock.until` still waits once nothing is due. */
+  /** `clock.until` fails after this much real time in which nothing is running or due. */
   clockIdleMs: 250,
-  /** The requests in flight while all exhausted runs are retried. */
+  /** How many runs `retryExhausted` retries at once. */
   runRetriesInFlightCount: 16,
   /** Maximum length of the name of a step, a child workflow or a signal. */
   callNameMaxBytes: 100,
@@ -234,31 +284,51 @@ export const limits = {
   mapConcurrencyDefault: 20,
   /** Highest number of items that a map can have in progress. */
   mapConcurrencyMax: 1_000,
-  /** The failed items, and the open ones, that `get` shows of each map. `items` lists the others. */
+  /**
+   * `get` shows this many failed items of each map, and as many open ones. `items` lists the
+   * others.
+   */
   mapShownItemsCount: 5,
-  /** Beyond this many calls of one map, `lostUndos` of a run has the map's name instead. */
+  /**
+   * If more calls of one map have lost their undos, the run's `lostUndos` names the map instead of
+   * each call.
+   */
   mapLostUndosMaxCount: 100,
-  /** From this many records on, a node keeps a history decoded after it has shown it. */
+  /**
+   * When a client reads a run with at least this many records, the node caches the decoded history.
+   */
   shownHistoryMinCount: 512,
-  /** How long it keeps that after the last read. The console polls at least twice as often. */
+  /**
+   * How long a decoded history stays cached after its last read. The console polls at least twice
+   * as often.
+   */
   shownHistoryKeepMs: 60_000,
-  /** Maximum memory of those histories on a node, unless it keeps only one. */
+  /** Maximum memory for a node's cache of decoded histories. A single history may exceed it. */
   shownHistoriesMaxBytes: 50_331_648,
   /** Maximum length of the key of a map's item. */
   mapKeyMaxBytes: 4_096,
-  /** An item is named by its map and its key. Beyond this length, the name ends with a digest. */
+  /**
+   * An item's name consists of its map's name and its key. A longer name is shortened, and ends
+   * with a hash.
+   */
   itemNameMaxBytes: 84,
   /** Maximum calls that the dry run of a retry lists. */
   dryRunCallsMaxCount: 10_000,
-  /** Maximum calls and attempts in a run's history. It rises in proportion to a higher `maxBytes`. */
+  /**
+   * Maximum calls and attempts in a run's history. It rises in proportion if `maxBytes` is above
+   * its default.
+   */
   historyRecordsMaxCount: 4_096,
   /** Default limit on the size of a run's history. */
   historyDefaultBytes: 4_194_304,
-  /** Highest limit on the size of a run's history that can be set on a workflow. */
+  /** Highest `maxBytes` of a workflow, which limits the size of each run's history. */
   historyMaxBytes: 14_680_064,
-  /** Default total size of finished histories that each partition keeps in memory per workflow. */
+  /**
+   * Default `keepBytes` if finished runs stay in memory: the total size of their histories, per
+   * workflow and partition.
+   */
   historiesKeepDefaultBytes: 4_194_304,
-  /** The same default where finished histories are on disk. */
+  /** Default `keepBytes` if finished runs move to disk. */
   historiesOnDiskDefaultBytes: 268_435_456,
   /** Default retention time of a finished run's id and result: one day. */
   runKeepDefaultMs: 86_400_000,
@@ -268,63 +338,95 @@ export const limits = {
   runSignalsMaxCount: 1_024,
   /** Maximum total size of a run's unconsumed signals. */
   runSignalsMaxBytes: 4_194_304,
-  /** Default timeout of a question. It outlasts the silence of a lost worker. */
+  /** Default `timeout` of `ask`. It is long enough for a lost worker to be noticed. */
   questionTimeoutDefaultMs: 50_000,
-  /** How long a caller waits beyond that timeout to learn that its question is withdrawn. */
+  /** After its timeout, `ask` waits this long for confirmation that the question was withdrawn. */
   withdrawalWaitMs: 3_000,
-  /** Size of the answers that a partition keeps for repeated questions. */
+  /** Total size of the answers that a partition keeps in case an `ask` is repeated. */
   answersKeepBytes: 16_777_216,
-  /** How long an answer is kept beyond that size, or on a full node. */
+  /** Minimum time that an answer is kept, even beyond `answersKeepBytes` or on a full node. */
   answerKeepMinMs: 60_000,
-  /** Default size of the events that a run keeps. Beyond it, the oldest are dropped. */
+  /**
+   * Default `eventsBytes`: the total size of the events that a run keeps. Beyond it, the oldest are
+   * dropped.
+   */
   runEventsDefaultBytes: 1_048_576,
-  /** Highest size of a run's events that can be set on a workflow. */
+  /** Highest `eventsBytes` of a workflow, which limits the events that each run keeps. */
   runEventsMaxBytes: 16_777_216,
-  /** `emit` waits while this much of its run's output is unwritten. */
+  /** `emit` waits while this many bytes of the run's emitted values are not stored yet. */
   outputUnwrittenMaxBytes: 65_536,
-  /** Minimum time between two writes of a run that carry only output, unless `emit` waits. */
+  /**
+   * A worker collects a run's emitted values for this long between writes. It writes sooner if
+   * `emit` is waiting.
+   */
   outputWriteEveryMs: 25,
   /** Default number of attempts for a step. */
   stepAttemptsDefaultCount: 10,
   /** Highest number of attempts that can be set on a step. */
   stepAttemptsMaxCount: 1_000,
-  /** Default time that a stopped scope waits for a step that ignores its signal. */
+  /**
+   * Default `grace`: how long a [stopped scope](workflows.md#scopes) waits for a step that ignores
+   * its abort signal.
+   */
   stepGraceDefaultMs: 30_000,
-  /** A run that has lost this many workers in a row without progress is executed alone. */
+  /**
+   * A run that loses its worker this many times in a row without progress
+   * [runs alone](attempts.md#work-that-crashes-its-process).
+   */
   runLossesBeforeIsolationCount: 5,
-  /** Maximum time that work which must run alone waits for other work, and that this then waits for it. */
+  /**
+   * How long work that must [run alone](attempts.md#work-that-crashes-its-process) waits for
+   * running handlers. Ordinary work then pauses for at most the same time.
+   */
   isolationPauseMaxMs: 60_000,
-  /** Time for which workers resume after such a pause, before more work runs alone. */
+  /**
+   * After pausing for `isolationPauseMaxMs`, ordinary work continues for this long before more work
+   * runs alone.
+   */
   isolationBreakMs: 10_000,
-  /** Time after which the next work that must run alone starts beside the previous one. */
+  /**
+   * When work has [run alone](attempts.md#work-that-crashes-its-process) for this long, the next
+   * such work starts beside it.
+   */
   isolationTurnMaxMs: 600_000,
   /** Default number of runs that a worker executes concurrently. */
   runsDefaultCount: 16,
   /** Default number of waiting runs that workers keep in memory. */
   runCacheDefaultCount: 1_000,
-  /** Default memory for those runs, if it is at most a quarter of the heap's limit. */
+  /**
+   * Default memory for the waiting runs that workers keep, capped at a quarter of the heap limit.
+   */
   runCacheDefaultBytes: 268_435_456,
   /** A worker drops a run from its memory after this long without a delivery. */
   runCacheIdleMs: 600_000,
-  /** A history with at most this many records is delivered whole, and replayed at every wake. */
+  /**
+   * A run with at most this many records is not kept in a worker's memory. It is replayed whenever
+   * it resumes.
+   */
   historyShortCount: 16,
-  /** Maximum records in the delivery of a longer history. The worker reads those that it lacks. */
+  /**
+   * Maximum records delivered with a run whose history exceeds `historyShortCount`. The worker
+   * fetches any others that it lacks.
+   */
   historyTailMaxCount: 32,
-  /** Maximum total size of those records. */
+  /** Maximum total size of the records that `historyTailMaxCount` counts. */
   historyTailMaxBytes: 32_768,
-  /** Maximum records in one such read. */
+  /** Maximum records of a history that a worker fetches in one request. */
   historyPageMaxCount: 4_096,
-  /** Such a read ends with the record that reaches this size. */
+  /** A fetched page of a history ends with the record that reaches this size. */
   historyPageBytes: 1_048_576,
-  /** Delay of a run after such a read has failed. */
+  /** How long a run is delayed if its worker fails to fetch its history. */
   historyRereadMs: 1_000,
-  /** How long a `ctx.atomic` group is accepted after its worker last updated the run: one hour. */
+  /**
+   * A `ctx.atomic` group is refused this long after its worker last updated the run, so that a
+   * stalled worker cannot apply it twice.
+   */
   receiptWindowMs: 3_600_000,
   /** Maximum length of a failure reason. Longer reasons are truncated. */
   reasonMaxBytes: 1_024,
   /** Maximum length of a failure's stack. Longer stacks are truncated. */
   stackMaxBytes: 2_048,
-  /** Maximum size of the class and the members that an error keeps in a workflow, as JSON. */
+  /** Maximum JSON size of the class name and properties that a workflow records for an error. */
   errorTraitsMaxBytes: 1_024,
 
   // Workflows (internal)
@@ -418,15 +520,23 @@ export const limits = {
   handlerSlotsDefaultCount: 16,
   /** Maximum `concurrency` of a handler. */
   handlerSlotsMaxCount: 1_024,
-  /** Maximum size of a handler's response. It fits the largest record with every byte escaped. */
+  /**
+   * Maximum size of a handler's response. The largest record fits, even with every byte escaped.
+   */
   handlerAnswerMaxBytes: 8_388_608,
-  /** Consecutive failures that open a handler's circuit breaker. One failed connection is enough. */
+  /**
+   * Consecutive failures that open a handler's [circuit breaker](handlers.md#the-circuit-breaker).
+   * A failure to connect opens it at once.
+   */
   breakerFailuresCount: 5,
-  /** Delay before the first probe of a handler that is down. */
+  /** Delay before the first trial request to a handler that is down. */
   probeMinMs: 250,
-  /** Maximum delay between two probes of a handler that is down. */
+  /** Maximum delay between trial requests to a handler that is down. */
   probeMaxMs: 5_000,
-  /** Delay between two probes of a handler that rejects its work without `Retry-After`. */
+  /**
+   * Delay between trial requests to a handler that [rejects](handlers.md#failures) work without
+   * `Retry-After`.
+   */
   rejectionPauseMs: 50,
 
   // HTTP handlers (internal)
@@ -476,13 +586,19 @@ export const limits = {
   documentHashedMaxBytes: 262_144,
   /** Maximum nesting depth of a document. */
   documentDepthMaxCount: 256,
-  /** Maximum size of an incoming message on a document link. A larger one closes the link. */
+  /**
+   * Maximum size of a message from a [document peer](documents.md#peers). A larger one closes the
+   * connection.
+   */
   documentMessageMaxBytes: 8_388_608,
-  /** Maximum message size that a plain peer can read. Larger messages are not sent to it. */
+  /**
+   * Maximum message size that a [plain peer](documents.md#plain-peers) can read. Larger messages
+   * are not sent to it.
+   */
   documentPlainMaxBytes: 32_768,
   /** Maximum document watchers per node. Further ones get OVERLOADED. */
   documentWatchersMaxCount: 1_000,
-  /** Maximum document links per node. */
+  /** Maximum connections over which a node exchanges documents. */
   documentLinksMaxCount: 256,
   /** Maximum Truba nodes that a node tracks as members of its documents. */
   documentNodesMaxCount: 1_024,
@@ -530,7 +646,10 @@ export const limits = {
   respArgumentsMaxCount: 32_768,
   /** Maximum size of a RESP command. A larger one is skipped and answered with an error. */
   respCommandMaxBytes: 8_388_608,
-  /** Maximum size of a RESP argument. It exceeds `valueMaxBytes` to allow a more specific error. */
+  /**
+   * Maximum size of a RESP argument. It exceeds `valueMaxBytes`, so that an oversized value gets a
+   * more specific error.
+   */
   respArgumentMaxBytes: 1_114_112,
   /** Maximum length of an inline RESP command. */
   respInlineMaxBytes: 65_536,
@@ -550,7 +669,11 @@ export const limits = {
   // Connections
   /** File descriptors reserved for the log, checkpoints and merges. */
   ownFilesMaxCount: 128,
-  /** Maximum client connections, capped at 3/4 of unreserved descriptors. See MAXCONNECTIONS. */
+  /**
+   * Maximum client connections, capped at 3/4 of the
+   * [available file descriptors](../operations/memory.md#open-files). Further ones get
+   * MAXCONNECTIONS.
+   */
   connectionsMaxCount: 12_000,
   /** The node stops reading from a connection that has this many unanswered requests. */
   connectionPendingMaxCount: 16_384,
@@ -564,7 +687,10 @@ export const limits = {
   unreadAnswersMaxBytes: 268_435_456,
   /** A client that reads nothing this long is disconnected if others need its buffer memory. */
   unreadStallMaxMs: 5_000,
-  /** Memory for all partial requests and MULTI queues. The connection that exceeds it is closed. */
+  /**
+   * Memory for all partly received requests and commands queued in MULTI. The connection that
+   * exceeds it is closed.
+   */
   requestsHeldMaxBytes: 268_435_456,
   /** Maximum time from the first to the last byte of a request. */
   requestArrivalMaxMs: 60_000,
@@ -596,25 +722,37 @@ export const limits = {
   clientPendingMaxCount: 65_536,
   /** Maximum writes in flight per client. Further writes wait. */
   clientWritesMaxCount: 16_384,
-  /** Maximum runs of one tick that get random ids of the same partition. */
+  /**
+   * Up to this many runs that start together get random ids in one partition, so that they share
+   * writes.
+   */
   neighbourRunsMaxCount: 32,
   /** Maximum total size of a client's unsent requests. Further calls get OVERLOADED. */
   clientPendingMaxBytes: 67_108_864,
-  /** Buffered requests of this size are sent before the turn of the event loop ends. */
+  /**
+   * A client sends buffered requests as soon as they reach this size, without waiting for the event
+   * loop.
+   */
   clientFlushBytes: 60_000,
   /** Maximum unread changes of a document subscription. Beyond it, a snapshot replaces them. */
   clientDocumentPendingMaxCount: 1_024,
-  /** Approximate size limit of a document subscription's unread changes, with the same effect. */
+  /**
+   * Approximate maximum size of a document subscription's unread changes. Beyond it, a snapshot
+   * replaces them.
+   */
   clientDocumentPendingMaxBytes: 16_777_216,
   /** Default `timeout` of a client call, including its retries. */
   clientTimeoutMs: 30_000,
   /** Timeout of one attempt to connect to a node. */
   clientConnectMaxMs: 5_000,
-  /** How long a client tries one address alone. Enough for a TLS handshake with another region. */
+  /** How long a client waits for one address before it also tries another. */
   clientHeadStartMs: 500,
   /** A client pings a node that is silent this long, and disconnects after twice as long. */
   clientSilenceMs: 5_000,
-  /** How long `stop` and `close` together wait for an absent node. Docker kills after 10 s. */
+  /**
+   * How long `stop` and `close` together wait for an unreachable node. It is below Docker's 10 s
+   * for stopping.
+   */
   clientStopMaxMs: 5_000,
 
   // The client (internal)
@@ -628,15 +766,22 @@ export const limits = {
   clientClusterCheckAfterMs: 500,
 
   // HTTP
-  /** Maximum HTTP connections, capped at 1/4 of unreserved descriptors. See MAXCONNECTIONS. */
+  /**
+   * Maximum HTTP connections, capped at 1/4 of the
+   * [available file descriptors](../operations/memory.md#open-files). Further ones get
+   * MAXCONNECTIONS.
+   */
   httpConnectionsMaxCount: 4_096,
   /** Maximum size of a request line and its headers. */
   httpHeadersMaxBytes: 16_384,
   /** Maximum size of a JSON request body. */
   httpBodyMaxBytes: 8_388_608,
-  /** The body of a request to a mounted console. It must fit into one RESP command. */
+  /** Maximum body of a request to a console that is mounted in your application. */
   consoleBodyMaxBytes: 4_194_304,
-  /** A larger `Request` is still read this far, because a browser reads no refusal while it sends. */
+  /**
+   * A mounted console reads and discards an oversized body up to this size, because a browser sees
+   * the error only after sending.
+   */
   consoleDiscardMaxBytes: 67_108_864,
   /** Timeout for receiving the headers of a request. */
   httpHeadersArrivalMaxMs: 20_000,
@@ -654,13 +799,19 @@ export const limits = {
   troubledQueuesInMetricsMaxCount: 100,
   /** Maximum queues, and maximum running tasks, that `truba status` lists. */
   workShownMaxCount: 10,
-  /** A queue is late if a task has waited this long, and the queue is stalled or falls behind. */
+  /**
+   * Minimum time that tasks must wait before a stalled or growing queue counts as
+   * [late](queues-and-sessions.md#health).
+   */
   lateAfterMs: 60_000,
-  /** A queue is failing if more than half of this many latest deliveries have failed. */
+  /**
+   * Number of latest deliveries that decide whether a queue is
+   * [failing](queues-and-sessions.md#health). More than half must have failed.
+   */
   failingWindowCount: 20,
-  /** Fewer failures than this do not make a queue failing. */
+  /** A queue counts as failing only with at least this many failures. */
   failingMinCount: 5,
-  /** The period of a queue's recent counts, percentiles and most common error. */
+  /** The period covered by a queue's recent counts, percentiles and most common error. */
   recentPeriodMs: 300_000,
   /** A queue's most common error is truncated to this size. */
   commonErrorMaxBytes: 200,
@@ -668,7 +819,10 @@ export const limits = {
   runningTasksMaxCount: 1_000,
   /** A queue is reported as unattended if tasks are ready this long and no worker holds any. */
   unattendedAfterMs: 30_000,
-  /** Maximum `offset` of a queue search, so that a partition's results fit in one peer frame. */
+  /**
+   * Maximum `offset` of a queue search, so that a partition's results fit in one message between
+   * nodes.
+   */
   queueSearchOffsetMaxCount: 30_000,
 
   // HTTP (internal)
@@ -750,7 +904,7 @@ export const limits = {
   requestIdWaitMaxMs: 5_000,
   /** Largest response stored with a request id. If it is larger, a retry gets REQUESTDONE. */
   requestAnswerMaxBytes: 4_096,
-  /** How far the timestamp in a request id can be ahead of log time. */
+  /** How far the timestamp in a request id can be ahead of the partition's clock. */
   requestAheadMaxMs: 60_000,
 
   // Request ids (internal)
@@ -758,7 +912,9 @@ export const limits = {
   requestIdRetryAfterMs: 1_000,
 
   // Log
-  /** Default size of a server's log segment. `open` uses the minimum. */
+  /**
+   * Default size of a segment (one file of the log) on a server. `open` uses `walSegmentMinBytes`.
+   */
   walSegmentBytes: 67_108_864,
   /** Lowest configurable size of a log segment. */
   walSegmentMinBytes: 16_777_216,
@@ -768,7 +924,10 @@ export const limits = {
   diskReserveBytes: 268_435_456,
   /** Maximum fraction of a small disk that `diskReserveBytes` reserves. */
   diskReserveMaxRatio: 1 / 8,
-  /** Leased tasks of one queue while the disk has no space for failures. */
+  /**
+   * Maximum leased tasks per queue while the
+   * [disk is nearly full](../operations/memory.md#a-full-disk).
+   */
   fullDiskLeasesMaxCount: 1_024,
   /** On a disk smaller than this, the log segment size defaults to `walSegmentMinBytes`. */
   smallDiskBytes: 4_294_967_296,
@@ -920,11 +1079,17 @@ export const limits = {
   memoryEmbeddedMinBytes: 16_777_216,
   /** Part of `--max-memory` that is reserved for Node.js, the code and the JavaScript heap. */
   memoryProcessBytes: 184_549_376,
-  /** Fraction of `--max-memory`, minus `memoryProcessBytes`, that data can use. */
+  /** Data can use this fraction of what remains of `--max-memory` after `memoryProcessBytes`. */
   memoryDataRatio: 0.7,
-  /** Fraction of the memory limit, or of the machine's memory, at which new data is rejected. */
+  /**
+   * New data is rejected when the process uses this fraction of the memory limit, or of the
+   * machine's memory.
+   */
   memoryResidentMaxRatio: 0.9,
-  /** Memory for the rows of one partition, at which it rejects new data. They cannot exceed 32 GiB. */
+  /**
+   * A [partition](../operations/memory.md#a-full-partition) rejects new data when it uses this much
+   * memory. It can never exceed 32 GiB.
+   */
   partitionRowsMaxBytes: 30_064_771_072,
 
   // Memory (internal)
@@ -942,7 +1107,9 @@ export const limits = {
   backupStallMaxMs: 60_000,
   /** How long `truba backup` waits for data. The node writes checkpoints before it sends any. */
   backupSilenceMaxMs: 600_000,
-  /** `backup verify --json` names about this many of the items whose values a backup lacks. */
+  /**
+   * If a backup lacks values, `backup verify --json` names up to about this many affected items.
+   */
   backupLackingNamesMaxCount: 100_000,
 
   // Backups (internal)
@@ -984,51 +1151,81 @@ export const limits = {
   // The archive
   /** Default time between two uploads of the log. */
   archiveEveryMs: 1_000,
-  /** The least value of the archive's `every`. */
+  /** Minimum `every` of an archive. */
   archiveEveryMinMs: 10,
-  /** Its greatest value. */
+  /** Maximum `every` of an archive. */
   archiveEveryMaxMs: 60_000,
-  /** Default time for which any moment can be restored. */
+  /** Default `keep` of an archive: how far back you can restore. */
   archiveKeepMs: 604_800_000,
-  /** The least value of the archive's `keep`. */
+  /** Minimum `keep` of an archive. */
   archiveKeepMinMs: 3_600_000,
-  /** Its greatest value, a hundred years. */
+  /** Maximum `keep` of an archive: 100 years. */
   archiveKeepMaxMs: 3_153_600_000_000,
   /** Default time between two backups of a cluster. */
   archiveBackupEveryMs: 3_600_000,
-  /** A new base is due once the entries since the last one exceed both its size and this. */
+  /**
+   * A new base (full backup) is due when the log written since the last base exceeds both this size
+   * and that base's size.
+   */
   archiveBaseMinBytes: 268_435_456,
-  /** A new base is also due after this many pieces. */
+  /** A new base is due after this many uploads of the log. */
   archiveBasePiecesCount: 20_000,
-  /** A new base is also due once the last one has this share of the age `keep`. */
+  /** A new base is due when the age of the last one reaches this fraction of `keep`. */
   archiveBaseAgeRatio: 0.5,
-  /** With `restore`, an idle node writes to its archive this often. */
+  /**
+   * With [`restore`](../operations/backup.md#restoring-at-the-start), an idle node writes a
+   * heartbeat to its archive this often.
+   */
   archiveAliveEveryMs: 10_000,
-  /** An empty start takes the archive once such a node has been silent for this long. */
+  /**
+   * A node on an empty directory
+   * [takes over the archive](../operations/backup.md#restoring-at-the-start) after this long
+   * without the previous node's heartbeat.
+   */
   archiveSilenceMs: 30_000,
-  /** How long a directory with data waits for the store before it starts without it. */
+  /** How long a node that has data waits for the archive's store before it starts anyway. */
   archiveStartMaxMs: 2_000,
-  /** A request to S3 fails after this long without progress, and so does `credentials()`. */
+  /** A request to S3, or a call of `credentials()`, fails after this long without progress. */
   storeSilenceMaxMs: 30_000,
-  /** A request of up to 256 KiB is sent again, on a new connection, after this long without a response. */
+  /**
+   * An S3 request of up to 256 KiB is sent again, on a new connection, after this long without a
+   * response.
+   */
   storeRepeatAfterMs: 2_000,
-  /** The timeout for an archive in a directory, where one step is the sync of a whole object. */
+  /**
+   * Replaces `storeSilenceMaxMs` for an archive in a directory, where syncing a file shows no
+   * progress.
+   */
   storeDiskSilenceMaxMs: 120_000,
-  /** Keys are renewed this long before they expire. A credentials file is read this often. */
+  /**
+   * S3 credentials are renewed this long before they expire. A credentials file is read this often.
+   */
   storeKeysRenewMs: 60_000,
   /** Maximum length of the prefix in an `s3://` URL. S3 allows 1,024 bytes for a whole key. */
   storePrefixMaxBytes: 900,
-  /** How long `close` waits for the store. */
+  /** How long `close` waits for the last uploads to the archive. */
   archiveCloseMaxMs: 5_000,
-  /** How long a directory that runs without `archive` keeps the entries for it. */
+  /**
+   * If a database with an archive is opened without `archive`, it keeps the unarchived log for this
+   * long.
+   */
   archiveOffMaxMs: 86_400_000,
-  /** The most segments that wait for the archive. Each is an open file, and a start reads it. */
+  /**
+   * Maximum log segments that wait for upload. Beyond it they are freed, which leaves a
+   * [gap](../operations/backup.md#failures-of-the-archive) in the archive.
+   */
   archiveHeldSegmentsMaxCount: 1_000,
-  /** They are also given up once the disk has space for fewer than this many new ones. */
+  /**
+   * Log segments that wait for upload are [freed](../operations/backup.md#failures-of-the-archive)
+   * when the disk has space for fewer than this many new ones.
+   */
   archiveSpareSegmentsCount: 3,
-  /** The lag beyond the usual one at which the status warns. */
+  /**
+   * The status warns when the archive's [lag](../operations/backup.md#monitoring) exceeds its usual
+   * value by this much.
+   */
   archiveLagMarginMs: 60_000,
-  /** The status also warns about a problem of the archive that has lasted this long. */
+  /** The status warns when a problem of the archive has lasted this long. */
   archiveProblemMaxMs: 60_000,
 
   // The archive (internal)
@@ -1112,11 +1309,14 @@ export const limits = {
   membersMaxCount: 64,
   /** A peer that is silent this long is disconnected and counts as down. */
   peerSilenceMaxMs: 3_000,
-  /** How long a forwarded request waits for a node that serves its partition, before NOQUORUM. */
+  /** A forwarded request gets NOQUORUM if no node serves its partition within this time. */
   hostlessMaxMs: 3_000,
   /** Default `--dead-after`: how long a node is silent before it is considered dead. */
   deadAfterMs: 10_000,
-  /** How long the work of a stopped or dead node's clients is reserved for them to reclaim. */
+  /**
+   * After a node stops or dies, its clients have this long to
+   * [reclaim](queues-and-sessions.md#reclaiming) their work.
+   */
   reclaimGraceMs: 10_000,
   /** Default `--rebuild-after`: how long a node is silent before its replicas are rebuilt. */
   rebuildAfterMs: 300_000,
@@ -1248,7 +1448,9 @@ export const limits = {
   storeConnectMaxMs: 5_000,
   /** A node reconnects if the database is silent this long during a query. */
   storeAnswerMaxMs: 10_000,
-  /** The status shows a warning when an inbox row has waited this long. */
+  /**
+   * The status warns when a push from an SQL transaction has waited this long in the inbox table.
+   */
   inboxLateMs: 10_000,
 
   // PostgreSQL log (internal)

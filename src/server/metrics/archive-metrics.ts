@@ -13,7 +13,7 @@ export function archiveMetrics(report: () => ArchiveReport | undefined): readonl
     ),
     archive(
       "lag_limit_seconds",
-      "The lag above which the status warns.",
+      "The value of truba_archive_lag_seconds above which the status warns.",
       ({ lagLimitMs }) => lagLimitMs / 1_000,
     ),
     archive(
@@ -23,17 +23,17 @@ export function archiveMetrics(report: () => ArchiveReport | undefined): readonl
     ),
     archive(
       "held_bytes",
-      "Size of the log segments that are kept only for the archive.",
+      "Size of the log segments that are kept only because they are not archived yet.",
       ({ heldBytes }) => heldBytes,
     ),
     archive(
       "damaged_values",
-      "Damaged values that the archive's last base lacks.",
+      "Values that are missing from the archive's last full backup because they are damaged.",
       ({ damagedValues }) => damagedValues,
     ),
     archive(
       "failing",
-      "1 if the archive belongs to another writer, its option is missing, or a problem persists.",
+      "1 if the archive needs attention: it belongs to another node, this node was started without the archive option, or a problem persists.",
       hasLastingProblem,
     ),
   ];

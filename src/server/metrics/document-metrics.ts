@@ -32,27 +32,31 @@ function changeMetrics({ counters }: Documents): readonly Metric[] {
   return [
     metric(
       "truba_document_transactions_total",
-      "Transactions whose verdict became final since the start, by verdict.",
+      "Transactions that have become final since the node started, by verdict: ok or rejected.",
       () => samplesBy("verdict", { ok: counters.ok, rejected: counters.rejected }),
     ),
     metric(
       "truba_document_refused_total",
-      "Transactions from peers that were rejected, by reason: forged (known Id, different payload), evicted (Id above an eviction's cutoff) or malformed.",
+      "Transactions from peers that were rejected, by reason: forged (known Id, different payload), evicted (its author was evicted before it was accepted) or malformed.",
       () =>
         (["forged", "evicted", "malformed"] as const).map((reason) => ({
           labels: { reason },
           value: counters[reason],
         })),
     ),
-    counter("redone", "Transactions that were rolled back and reapplied.", ({ redone }) => redone),
+    counter(
+      "redone",
+      "Transactions that were rolled back and reapplied, because an earlier one arrived late.",
+      ({ redone }) => redone,
+    ),
     counter(
       "late",
-      "Transactions that were ordered before final ones because their author was unknown.",
+      "Transactions from a previously unknown node that were inserted before final ones. They can change final verdicts.",
       ({ late }) => late,
     ),
     counter(
       "divergences",
-      "Times a member reported a different hash for the same vector clock. Alert on any value above 0.",
+      "Times that another node had the same transactions but a different document. Alert on any value above 0.",
       ({ divergences }) => divergences,
     ),
     metric(
@@ -67,20 +71,28 @@ function linkMetrics(documents: Documents): readonly Metric[] {
   const each = (name: string, help: string, read: (link: LinkStatus) => number): Metric =>
     metric(`truba_document_link_${name}`, help, () => sum(documents.links().map(read)));
   return [
-    metric("truba_document_links", "Links to other nodes, by state and kind.", () =>
-      linksByState(documents.links()),
+    metric(
+      "truba_document_links",
+      "Document links (connections that exchange documents with other nodes), by state and kind.",
+      () => linksByState(documents.links()),
     ),
     metric(
       "truba_document_peers_lost",
       "Configured document peers and running members that have had no document link for 10 s or more.",
       () => documents.linkAlarms().lostPeers.length,
     ),
-    each("backlog", "Transactions that links have not sent yet.", ({ backlog }) => backlog),
-    each("troubled", "Links that report a problem.", ({ trouble }) => (trouble === "" ? 0 : 1)),
-    each("sent_bytes", "Bytes sent by the currently open links.", ({ bytesSent }) => bytesSent),
+    each("backlog", "Transactions that have not been sent to peers yet.", ({ backlog }) => backlog),
+    each("troubled", "Document links that report a problem.", ({ trouble }) =>
+      trouble === "" ? 0 : 1,
+    ),
+    each(
+      "sent_bytes",
+      "Bytes sent on the currently open document links.",
+      ({ bytesSent }) => bytesSent,
+    ),
     each(
       "received_bytes",
-      "Bytes received by the currently open links.",
+      "Bytes received on the currently open document links.",
       ({ bytesReceived }) => bytesReceived,
     ),
   ];

@@ -41,7 +41,11 @@ export function databaseMetrics(
     ...valueMetrics(node.values),
     ...clusterMetrics(node),
     ...placementMetrics(node),
-    metric("truba_feature_level", "Rises when an upgrade is finished.", () => node.cluster.level),
+    metric(
+      "truba_feature_level",
+      "A number that rises when an upgrade is finished. Compare it with truba_feature_level_max.",
+      () => node.cluster.level,
+    ),
     metric(
       "truba_feature_level_max",
       "What truba_feature_level becomes when the upgrade to this node's version is finished.",
@@ -77,7 +81,7 @@ function pipelineMetrics(node: Node): readonly Metric[] {
     ),
     metric(
       "truba_operations_accepted_total",
-      "Operations sealed into batches since the node started.",
+      "Operations that this node has put into batches for the log since it started.",
       () => sum(node.replicas.map(({ batches }) => batches.sum)),
     ),
     metric(
@@ -85,12 +89,14 @@ function pipelineMetrics(node: Node): readonly Metric[] {
       "Operations applied by this node's replicas, including those before the last restart.",
       () => sum(node.replicas.map(({ number }) => number)),
     ),
-    metric("truba_batch_operations", "Operations per batch.", () =>
-      merged(node.replicas.map(({ batches }) => batches)),
+    metric(
+      "truba_batch_operations",
+      "Operations per batch. A batch is written as one log entry.",
+      () => merged(node.replicas.map(({ batches }) => batches)),
     ),
     metric(
       "truba_takers_waiting",
-      "Waiting pops, takes and subscriptions, counted once per partition that they wait on.",
+      "Waiting pops, takes and subscriptions, each counted once per partition that it waits on.",
       () => node.requests.takes.waiting,
     ),
   ];
@@ -148,7 +154,7 @@ function logMetrics(node: Node, freeBytes: MetricsSources["freeBytes"]): readonl
     ),
     metric(
       "truba_checkpoint_failed",
-      "1 if the last checkpoint round failed for any partition.",
+      "1 if the last round of checkpoints failed for any partition.",
       () => (checkpoints.durable ? 0 : 1),
     ),
     ...(disk === undefined ? [] : [disk]),
@@ -189,12 +195,12 @@ function partitionMetrics(node: Node): readonly Metric[] {
     ),
     each(
       "state_memory_bytes",
-      "Memory used by the partition's tables.",
+      "Memory used by the partition's rows, including unused space.",
       ({ state }) => state.memoryBytes,
     ),
     each(
       "state_live_bytes",
-      "Bytes of live rows in the partition's tables.",
+      "Size of the partition's rows in memory, without unused space.",
       ({ state }) => state.liveBytes,
     ),
   ];
@@ -205,8 +211,10 @@ function machineMetrics(node: Node): readonly Metric[] {
   const totals = () => summedTotals(node.replicas.map(totalsOf));
   return [
     metric("truba_records", "Number of records.", () => total(({ stack }) => stack.records.count)),
-    metric("truba_once_outcomes", "Outcomes stored to deduplicate requests by id.", () =>
-      total(({ stack }) => stack.once.count),
+    metric(
+      "truba_once_outcomes",
+      "Responses that are stored so that a retry with the same request id is not executed again.",
+      () => total(({ stack }) => stack.once.count),
     ),
     metric(
       "truba_request_ids_bytes",
@@ -268,7 +276,11 @@ function clusterMetrics(node: Node): readonly Metric[] {
     each("leads", "1 if the member leads a partition.", ({ role }) => role === "leader"),
     each("votes", "1 if the member counts towards a majority.", ({ votes }) => votes),
     each("leaving", "1 while a member of this name is being removed.", (it) => it.isLeaving),
-    each("term", "The highest term of the member's partitions.", ({ term }) => term),
+    each(
+      "term",
+      "The highest Raft term among the member's partitions. Elections raise it.",
+      ({ term }) => term,
+    ),
     each("lag_entries", "Committed entries that the member has not applied.", ({ lag }) => lag),
     ...(node.cluster.database === undefined ? [] : postgresMetrics(() => databaseStatus(node))),
   ];
@@ -307,16 +319,18 @@ function handlerMetrics({ deliveries }: ServerContext): readonly Metric[] {
     ({ source, name }) => ({ source, name }),
   );
   return [
-    each("up", "0 while a handler is slowed or paused, or its queue is missing.", ({ up }) =>
-      Number(up),
+    each(
+      "up",
+      "1 if deliveries to an HTTP handler run normally. 0 while its circuit breaker is open because requests fail, or its queue does not exist.",
+      ({ up }) => Number(up),
     ),
-    each("requests_total", "Requests to a handler.", ({ requests }) => requests),
+    each("requests_total", "Requests to an HTTP handler.", ({ requests }) => requests),
     each(
       "request_seconds_total",
-      "Total duration of requests to a handler.",
+      "Total duration of requests to an HTTP handler.",
       ({ requestsMs }) => requestsMs / 1_000,
     ),
-    each("failures_total", "Deliveries that failed.", ({ failures }) => failures),
+    each("failures_total", "Failed deliveries to an HTTP handler.", ({ failures }) => failures),
   ];
 }
 
@@ -339,7 +353,7 @@ function memoryMetrics({ memory, workWatch }: Node): readonly Metric[] {
     ),
     metric(
       "truba_open_breakers",
-      "Queues, kinds and workflows that deliver only probes, because the node has no capacity to record their failures.",
+      "Queues, session kinds and workflows that make only single trial deliveries, because the node is too full to record their failures.",
       () => workWatch.probingCount,
     ),
     metric("truba_memory_full", "1 while new data is rejected with MEMORYFULL.", () =>

@@ -6,35 +6,35 @@ export function postgresMetrics(status: () => DatabaseStatus | undefined): reado
   const database = metricsOfOne("truba_database", status);
   const inbox = metricsOfOne("truba_database_inbox", () => status()?.inbox);
   return [
-    database(
-      "connected",
-      "1 if the database is reachable.",
-      (is) => is.connection !== "unavailable",
-    ),
+    database("connected", "1 if PostgreSQL is reachable.", (is) => is.connection !== "unavailable"),
     database(
       "polling",
-      "1 if the node polls because notifications do not arrive.",
+      "1 if the node polls PostgreSQL because its notifications do not arrive.",
       (is) => is.connection === "polling",
     ),
     database(
       "losses_total",
-      "Times a partition's log was found to have lost entries.",
+      "Times that PostgreSQL lost entries of a partition's log, as after a failover.",
       (is) => is.losses,
     ),
     database(
       "lost_operations_total",
-      "Lost operations that were written through this node.",
+      "Operations that this node wrote and PostgreSQL then lost.",
       (is) => is.lostOperations,
     ),
-    inbox("waiting", "Committed pushes that are not in the log yet.", (is) => is.waiting),
+    inbox(
+      "waiting",
+      "Pushes from committed SQL transactions that are not in the log yet.",
+      (is) => is.waiting,
+    ),
     inbox(
       "refused",
-      "Committed pushes that were refused and are being retried.",
+      "Pushes from committed SQL transactions that were refused and are being retried.",
       (is) => is.refused,
     ),
     inbox(
       "oldest_seconds",
-      "Age of the oldest waiting or refused push.",
+      "Age of the oldest waiting or refused push from an SQL transaction.",
       (is) => is.oldestMs / 1_000,
     ),
   ];

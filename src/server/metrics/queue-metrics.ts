@@ -53,21 +53,25 @@ export function queueMetrics(node: Node): readonly Metric[] {
     ),
     each(
       "drain_seconds",
-      "Time to drain at the recent rates; +Inf if the backlog does not shrink.",
+      "Time until the queue is empty, at the recent rates; +Inf if the backlog does not shrink.",
       ({ health }) => (health.drainMs ?? Infinity) / 1_000,
     ),
     each(
       "late",
-      "1 if tasks are late, and the queue makes no progress or falls behind.",
+      "1 if tasks have waited too long, and the queue makes no progress or falls behind.",
       ({ health }) => health.late !== undefined,
     ),
-    each("failing", "1 if most deliveries fail.", ({ health }) => health.failing === true),
+    each(
+      "failing",
+      "1 if most of the queue's latest deliveries have failed.",
+      ({ health }) => health.failing === true,
+    ),
     total("added", "Pushed tasks"),
     total("done", "Deliveries that succeeded"),
     total("failed", "Deliveries that failed"),
     total("dead", "Tasks that died"),
-    histogram("wait", "Time from due to delivered"),
-    histogram("run", "Time from delivered to done or failed"),
+    histogram("wait", "Time that a due task waits for its delivery"),
+    histogram("run", "Time from a task's delivery until it succeeds or fails"),
   ];
 }
 

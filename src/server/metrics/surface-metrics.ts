@@ -111,7 +111,7 @@ function httpMetrics({ context, http, streams }: MetricsSources): readonly Metri
     ),
     metric(
       "truba_unread_answers_max_bytes",
-      "Limit on unread bytes. Above it, reads pause for clients that are not reading their responses.",
+      "Limit on truba_unread_answers_bytes. Above it, the node pauses clients that are not reading their responses.",
       () => context.unread.maxBytes,
     ),
     metric(

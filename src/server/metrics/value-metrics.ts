@@ -11,10 +11,14 @@ export function valueMetrics(values: ValueStore): readonly Metric[] {
     ),
     metric(
       "truba_values_dead_bytes",
-      "Space in value files that compaction has not freed yet.",
+      "Disk space of deleted values that compaction has not freed yet.",
       () => values.status.deadBytes,
     ),
-    metric("truba_values_files", "Value files beside the log.", () => values.status.files),
+    metric(
+      "truba_values_files",
+      "Files outside the log that hold large values.",
+      () => values.status.files,
+    ),
     metric(
       "truba_values_cache_bytes",
       "Memory used by cached values.",
@@ -28,22 +32,22 @@ export function valueMetrics(values: ValueStore): readonly Metric[] {
     ),
     metric(
       "truba_values_wait_seconds_total",
-      "Time from a cache miss until its value was read.",
+      "Total time spent waiting for values that were not in the cache.",
       () => values.status.waitedMs / 1_000,
     ),
     metric(
       "truba_values_read_bytes_total",
-      "Size of the values read for requests, or ahead of them.",
+      "Size of the values read from disk, for requests or in advance.",
       () => values.status.readBytes,
     ),
     metric(
       "truba_values_copied_bytes_total",
-      "Bytes written to compact value files.",
+      "Bytes that compaction has copied to free the space of deleted values.",
       () => values.status.copiedBytes,
     ),
     metric(
       "truba_values_scrubbed_bytes_total",
-      "Size of the values that the scrub has checked.",
+      "Size of the values that the weekly check for damage has read.",
       () => values.status.scrubbedBytes,
     ),
     metric(
@@ -63,7 +67,7 @@ export function valueMetrics(values: ValueStore): readonly Metric[] {
     ),
     metric(
       "truba_values_unreadable",
-      "Values on disk that cannot be read now, and whose items wait.",
+      "Values on disk that cannot be read now. Work that needs them waits.",
       () => values.unreadable.count,
     ),
   ];

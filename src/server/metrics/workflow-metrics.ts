@@ -31,7 +31,7 @@ export function workflowMetrics(node: Node): readonly Metric[] {
     ),
     metric(
       "truba_workflow_runs_ended_total",
-      "Runs that ended in partitions that this node led, by state. A retried run ends again.",
+      "Runs that ended in partitions that this node led, by state. A retried run counts each time it ends.",
       () => byState(counters(), runEnds),
     ),
     ofCounters(
