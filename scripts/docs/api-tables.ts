@@ -93,7 +93,7 @@ function callOf({ name, parameters = [] }: Member): string {
 /** Shows options by their type, which has its own table, and other arguments by their name. */
 function argumentOf({ name, type, isOptional }: Parameter): string {
   const isOptions = /^(options|given|query|changes)$/.test(name);
-  return `${isOptions ? shortType(type.replace(/ \| undefined$/, "")) : name}${isOptional ? "?" : ""}`;
+  return `${isOptions ? shortType(type.replaceAll(" | undefined", "")) : name}${isOptional ? "?" : ""}`;
 }
 
 /** Drops what only the compiler needs: `Promise<readonly Task<Out>[]>` becomes `Promise<Task[]>`. */

@@ -33,6 +33,7 @@ import {
 import { Session } from "./sessions/session.ts";
 import {
   placeNames,
+  type NewSessionOptions,
   type SessionPlace,
   signalRequest,
   startNames,
@@ -215,7 +216,7 @@ export class GroupSessions<In, Out = In> {
    * Opens a session, on the group's partition unless a tag is named.
    * @example const opened = group.sessions(checkout).new({ step: "reserved" });
    */
-  new(data?: In, options?: SessionPlace): Later<Session<In, Out>> {
+  new(data?: In, options?: Pick<NewSessionOptions, keyof SessionPlace>): Later<Session<In, Out>> {
     const { kind, values } = this.#definition;
     const { tag, detached = false } = optionsOf(options, placeNames, "new in a group");
     const encoded = this.#encode(data);

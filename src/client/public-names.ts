@@ -153,6 +153,7 @@ export type {
   RunListOptions,
   RunOptions,
   SeenRun,
+  StoredValue,
   SeenStep,
   SeenItem,
   ItemListOptions,

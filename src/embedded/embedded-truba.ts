@@ -156,7 +156,7 @@ export class EmbeddedTruba extends Truba {
    * @example const { level } = await db.finishUpgrade();
    */
   async finishUpgrade(options?: {
-    readonly without?: readonly string[];
+    readonly without?: readonly string[] | undefined;
   }): Promise<{ level: number }> {
     return this.#administration.finishUpgrade(options);
   }

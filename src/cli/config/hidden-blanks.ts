@@ -12,8 +12,8 @@ const misplacedSpace = new RegExp(
 );
 
 /** Such a character can be valid, so report these only if the file has other problems. */
-export function hiddenBlanks(path: string, text: string): ConfigurationProblem[] {
-  return text.split("\n").flatMap((whole, at) => {
+export function hiddenBlanks(path: string, content: string): ConfigurationProblem[] {
+  return content.split("\n").flatMap((whole, at) => {
     // The patterns backtrack, which must stay quick in a very long line.
     const line = whole.slice(0, 1_000);
     const [, blank] = indentingTab.exec(line) ?? misplacedSpace.exec(line) ?? [];

@@ -192,7 +192,7 @@ export class SharedDocument<In, Out = In> {
    * @example for (const { path, lost } of await board.conflicts()) console.log(path, lost);
    */
   async conflicts(
-    options?: { readonly count?: number } & CallLimits,
+    options?: { readonly count?: number | undefined } & CallLimits,
   ): Promise<readonly Conflict[]> {
     const { count, signal } = optionsOf(options, { count: true, ...limitNames }, "conflicts");
     const request = { document: this.name, ...(count === undefined ? {} : { count }) };

@@ -22,7 +22,9 @@ export interface PushOptions extends WriteOptions, TaskOptions {}
  * `for`, it is removed that long after its end. With `count`, its end removes all but that many of
  * the queue's tasks that ended in the same way, except those whose rule has only a `for`.
  */
-export type KeepRule = boolean | { readonly for?: Duration; readonly count?: number };
+export type KeepRule =
+  | boolean
+  | { readonly for?: Duration | undefined; readonly count?: number | undefined };
 
 /** Options of a push in an atomic group. */
 export type TaskOptions = {

@@ -456,7 +456,7 @@ export class Queue<In, Out = In, Result = unknown, ResultInput = unknown> {
    * Counts the tasks in each state. With `priority`, `waiting` counts only the tasks that have it.
    * @example const { waiting, dead } = await emails.count();
    */
-  async count(options?: { readonly priority?: Int64 } & CallLimits): Promise<{
+  async count(options?: { readonly priority?: Int64 | undefined } & CallLimits): Promise<{
     readonly waiting: number;
     readonly delayed: number;
     readonly leased: number;
@@ -491,8 +491,8 @@ export class Queue<In, Out = In, Result = unknown, ResultInput = unknown> {
    */
   async purge(
     options?: {
-      readonly state?: "waiting" | "dead" | "done";
-      readonly keepDelayed?: boolean;
+      readonly state?: "waiting" | "dead" | "done" | undefined;
+      readonly keepDelayed?: boolean | undefined;
     } & WriteOptions,
   ): Promise<number> {
     const given = optionsOf(options, { state: true, keepDelayed: true, ...writeNames }, "purge");

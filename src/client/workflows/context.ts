@@ -216,7 +216,7 @@ export interface WorkflowContext<Types extends WorkflowTypes = WorkflowTypes> {
   step<Result>(
     name: string,
     work: (step: StepContext<EventTypes<Types>["in"]>) => Result | PromiseLike<Result>,
-    options?: StepOptions<Recorded<Result>> & { readonly undoUnfinished?: false },
+    options?: StepOptions<Recorded<Result>> & { readonly undoUnfinished?: false | undefined },
   ): Promise<Recorded<Result>>;
   /**
    * Runs a step that is undone even if it has not finished.
@@ -306,13 +306,13 @@ export interface WorkflowContext<Types extends WorkflowTypes = WorkflowTypes> {
     name: string,
     queue: QueueDefinition<In, unknown, Result>,
     value: In,
-    options?: TaskCallOptions<Result> & { readonly undoUnfinished?: false },
+    options?: TaskCallOptions<Result> & { readonly undoUnfinished?: false | undefined },
   ): Promise<Result>;
   task(
     name: string,
     queue: string,
     value: RawIn,
-    options?: TaskCallOptions<Uint8Array> & { readonly undoUnfinished?: false },
+    options?: TaskCallOptions<Uint8Array> & { readonly undoUnfinished?: false | undefined },
   ): Promise<Uint8Array>;
   /**
    * Runs a task that is undone even if it has not finished.

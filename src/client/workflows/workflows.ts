@@ -180,11 +180,11 @@ export interface SeenRun<Input = unknown, Result = unknown> extends RunFields {
   readonly steps: readonly SeenStep[] | undefined;
 }
 
-/** A value is stored before its schema transforms it. */
-type Stored<Value extends WorkflowTypes["input"]> = Plain<Value["in"]>;
-
-/** P9: programs cast these values to `Record<string, unknown>`, which an interface would refuse. */
-type Plain<T> = T extends object ? { [Key in keyof T]: T[Key] } : T;
+/**
+ * A value of a run as `get` returns it, before a schema has transformed it. An interface becomes a
+ * plain object type, so that you can cast it to `Record<string, unknown>`.
+ */
+export type StoredValue<T> = T extends object ? { [Key in keyof T]: T[Key] } : T;
 
 const retryNames = { force: true, only: true, from: true, dryRun: true, ...writeNames } as const;
 const runListNames = { state: true, prefix: true, newest: true, ...listNames } as const;
@@ -400,7 +400,7 @@ export class Workflows<Types extends WorkflowTypes = WorkflowTypes> {
   async get(
     id: string,
     options?: CallLimits,
-  ): Promise<SeenRun<Stored<Types["input"]>, Stored<Types["result"]>>> {
+  ): Promise<SeenRun<StoredValue<Types["input"]["in"]>, StoredValue<Types["result"]["in"]>>> {
     const { input, steps, ...run } = await this.#call("get", id, options, limitNames);
     const seen: SeenRun = {
       ...withResult(run),

@@ -5,6 +5,8 @@
 import { exportsOf } from "../../../scripts/docs/library-declarations.ts";
 import { repository } from "../repository.ts";
 
+// @inputs src/
+
 const prelude = `
 import * as truba from "truba";
 
@@ -208,6 +210,13 @@ typeOf((await typed.get("id")).input).is<Email | undefined>(true);
 // With exactOptionalPropertyTypes too, each option accepts undefined.
 type Refusing<Options> = { [Name in keyof Options]-?: {} extends Pick<Options, Name> ? undefined extends Required<Options>[Name] ? never : Name : never }[keyof Options];
 ${optionTypes.map((name) => `true satisfies [Refusing<truba.${name}>] extends [never] ? true : ["${name}", Refusing<truba.${name}>];`).join("\n")}
+
+await emails.push({ to: "ann" }, { keepDone: { for: undefined, count: 1 } });
+await emails.count({ priority: undefined });
+await emails.purge({ state: undefined, keepDelayed: undefined });
+await db.document("plan").conflicts({ count: undefined });
+await db.finishUpgrade({ without: undefined });
+await db.atomic((group) => group.sessions("s").new("", { tag: undefined }));
 
 const logger: truba.Logger = console;
 
