@@ -361,7 +361,9 @@ export class MemoryLimit {
   #refusal(cause: Fill | undefined, admits: Growth): WriteRefusal | undefined {
     if (cause === undefined || admits === growthRanks.data) return undefined;
     const growing =
-      cause.partition === undefined ? "raise the limit" : "restore a backup into more partitions";
+      cause.partition === undefined
+        ? "raise the limit"
+        : "restore a backup into more partitions if the data has several queues or tags";
     const remedy = `consume or delete data, or ${growing}; reads, pops and deletions still work`;
     const text = `${this.#describe(cause, true)}; ${remedy}`;
     return {
