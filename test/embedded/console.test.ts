@@ -18,6 +18,7 @@ import {
   type Truba,
 } from "../../src/index.ts";
 import type { QueueWorkers } from "../../src/protocol/overview.ts";
+import { ActivityRecorder } from "../../src/server/status/activity-recorder.ts";
 import { refusal, until, eventually } from "../support/checks.ts";
 import { listenLocally, TemporaryDirectory } from "../support/resources.ts";
 
@@ -334,6 +335,18 @@ test("a mounted console has no higher role than the token of its connection", as
   using site = await serve(db.console({ path, role: "admin" }));
   assert.equal(await outcome(site.post("queue.list", {})), 200);
   assert.equal(await outcome(site.post("queue.push", push)), "NOPERM");
+});
+
+test("the charts are recorded again after a takeover, before anybody visits", async (t) => {
+  using directory = new TemporaryDirectory();
+  const recording = t.mock.method(ActivityRecorder.prototype, "run").mock;
+  const recordersCount = () => new Set(recording.calls.map((call) => call.this)).size;
+  await using owner = await open(directory.path, { shared: true });
+  await using web = await open(directory.path, { shared: true });
+  web.console();
+  await eventually(() => recordersCount() === 1);
+  await owner.close();
+  await eventually(() => recordersCount() === 2);
 });
 
 test("console names an invalid option at once", async () => {
