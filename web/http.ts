@@ -82,7 +82,9 @@ export async function send(url: string, options: RequestOptions = {}): Promise<R
     ...options.headers,
   };
   const { signal = null } = options;
-  const answer = await fetch(url, { ...options, headers, signal, redirect: "manual" }).catch(
+  // `fetch` refuses a URL with a login, which a relative one inherits from the page's own URL.
+  const target = new URL(url, location.origin + location.pathname);
+  const answer = await fetch(target, { ...options, headers, signal, redirect: "manual" }).catch(
     noAnswer,
   );
   // The node never redirects, but the login of an application or a proxy does.

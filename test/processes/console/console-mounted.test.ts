@@ -58,6 +58,9 @@ suite("the console below a path", { skip: notBuilt || noChromium }, () => {
     await ui.button("Resume").waitFor();
     await shoot(ui.page, "mounted-in-fastify");
 
+    // A link may carry a login, which the page's own requests must not inherit.
+    await ui.page.goto(`${url.replace("//", "//ann:secret@")}/view/#/queues/default`);
+    await ui.sees("hello");
     await ui.page.goto(`${url}/view#/queues/default`);
     await ui.sees("hello");
     assert.equal(await ui.button("Resume").count(), 0);
