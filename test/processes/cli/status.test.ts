@@ -94,6 +94,14 @@ suite("truba status", { skip: notBuilt }, () => {
     assert.equal((await jobs.count()).waiting, 5);
   });
 
+  test("status counts dead tasks, however long ago they died", async () => {
+    await using node = await ServerProcess.start();
+    await using db = await connect(node.address);
+    await db.queue("default").push("hello");
+    await (await db.queue("default").pop())?.nack({ dead: true });
+    assert.match((await run(["status", "--address", node.address])).stdout, /^Dead +1 task$/m);
+  });
+
   test("a replication factor from truba set survives a restart and overrides the flag", async () => {
     await using node = await ServerProcess.start({ flags: ["--replication-factor", "1"] });
     assert.deepEqual(await set(node, "replication-factor", "8"), {

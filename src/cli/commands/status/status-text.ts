@@ -59,6 +59,7 @@ export function statusText(status: Status): string {
       `${sizeText(local.memoryBytes)} resident, including ${sizeText(local.stateBytes)} of state`,
     ],
     ["Max memory", memoryLimitText(local.memoryLimit)],
+    ["Dead", cluster && deadText(cluster.totals)],
     ...(cluster ? backlogRows(cluster) : []),
     ...local.handlers.flatMap(handlerRows),
     ...(work ? troublePairs(work) : []),
@@ -139,6 +140,15 @@ function inboxRows(inbox: InboxStatus | undefined): Row[] {
 function memoryLimitText({ limitBytes, percent, full }: Local["memoryLimit"]): string | undefined {
   if (limitBytes === 0) return undefined;
   return `${sizeText(limitBytes)}, ${percent} % full${full ? "; new data is rejected" : ""}`;
+}
+
+function deadText({ tasks, sessions }: ClusterStatus["totals"]): string | undefined {
+  const counts = [
+    [tasks.dead, "task"],
+    [sessions.dead, "session"],
+  ] as const;
+  const parts = counts.flatMap(([count, noun]) => (count === 0 ? [] : counted(count, noun)));
+  return parts.length === 0 ? undefined : parts.join(", ");
 }
 
 function backlogRows(backlog: Backlog): Row[] {
