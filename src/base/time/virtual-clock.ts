@@ -83,11 +83,17 @@ export class VirtualClock implements Clock {
   }
 
   /**
-   * Runs `task` once, when the clock has advanced by `delayMs`.
+   * Runs `task` once, when the clock has advanced by `delayMs`, which is milliseconds or a duration.
    * @example const timer = clock.after(60_000, () => console.log("a minute has passed"));
    */
-  after(delayMs: number, task: () => void): Timer {
-    return this.#set(delayMs, task, delayMs);
+  after(delayMs: number | string, task: () => void): Timer {
+    if (typeof task !== "function")
+      throw new TrubaError(
+        "BADVALUE",
+        `the task of after is ${shown(task)}; it must be a function`,
+      );
+    const ms = typeof delayMs === "string" ? exactMs(delayMs, "the delay of after") : delayMs;
+    return this.#set(ms, task, ms);
   }
 
   /**

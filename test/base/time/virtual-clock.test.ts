@@ -14,6 +14,16 @@ suite("VirtualClock", () => {
     assert.deepEqual([clock.wallMs(), clock.monotonicMs()], [1_250, 250]);
   });
 
+  test("after accepts a duration, and refuses a missing task", async () => {
+    const clock = new VirtualClock(0);
+    const seen: number[] = [];
+    clock.after("1s", () => seen.push(clock.wallMs()));
+    await clock.advance("1m");
+    assert.deepEqual(seen, [1_000]);
+    assert.throws(() => clock.after("soon", () => {}), /delay of after is "soon"/);
+    assert.throws(() => clock.after(5, undefined as never), /task of after is undefined/);
+  });
+
   test("runs timers in order at their due times, including timers set by other timers", async () => {
     const clock = new VirtualClock(0);
     const seen: string[] = [];
