@@ -10,7 +10,7 @@ import { keyIn } from "../slots/request-slot.ts";
 import { slotOfName } from "../slots/slots.ts";
 
 export const crossSlotRemedy =
-  "put one tag in braces into all names, as in {order-7}, or create the database with partitions: 1 (--partitions 1) if you will not spread it over nodes";
+  "put one tag in braces into all names, as in {shop}mails and {shop}user/7 (a new name is a new queue or record, so drain or copy the old one), or create a new database with partitions: 1 (--partitions 1) if you will not spread it over nodes";
 
 /** This key hashes to the last slot, which is in partition 0 only if there is no other partition. */
 const lastSlotKey = "last-15851";

@@ -161,7 +161,7 @@ export async function runRestore(file: string, flags: RestoreFlags): Promise<voi
   process.stdout.write(`${text}Start it with: ${start}\n`);
   if (readsArchive && postgres === undefined)
     process.stdout.write(
-      "To write to the same archive, stop its old writer, add the archive's options, and start once with --archive-claim.\n",
+      "To write to the same archive, stop its old writer, add the archive's options, and start once with --archive-claim (claim: true in the library).\n",
     );
   printWarnings(warnings);
 }
