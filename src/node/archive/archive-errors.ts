@@ -63,7 +63,7 @@ export function notEmpty({ url, directory }: Places, last: PieceHeader): Archive
 
 export function otherDatabase({ url, directory }: Places, last: PieceHeader): ArchiveRefusal {
   return new ArchiveRefusal(
-    `the archive ${url} belongs to another data directory than ${directory}, which last wrote at ${timeText(last.timeMs)}. If you have just restored ${directory} from this archive, stop the other node and start once with ${claimOption}, which replaces the archive's data with that of the directory. Otherwise, for the archive's data, first move ${directory} aside and run "truba restore ${shellWord(url)} --data ${shellWord(directory)}". For a separate database, choose another archive`,
+    `the archive ${url} belongs to another data directory than ${directory}, which last wrote at ${timeText(last.timeMs)}. For the archive's data, move ${directory} aside and run "truba restore ${shellWord(url)} --data ${shellWord(directory)}". For a separate database, choose another archive. Only if ${directory} is to replace the archive's data, as after that restore, stop the other node and start once with ${claimOption}`,
   );
 }
 
