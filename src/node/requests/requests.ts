@@ -474,8 +474,9 @@ export class Requests {
   }
 
   /** With several partitions, two queues without a common tag would share one only by chance. */
-  #checkMove({ queue, to = queue }: RequestOf<"queue.move">): void {
-    if (this.#node.routes.length === 1 || slotOfAscii(to) === slotOfAscii(queue)) return;
+  #checkMove({ queue, to }: RequestOf<"queue.move">): void {
+    // An unchecked request may have `null` for a field that is not given.
+    if (this.#node.routes.length === 1 || slotOfAscii(to ?? queue) === slotOfAscii(queue)) return;
     throw new TrubaError(
       "CROSSSLOT",
       `queues "${queue}" and "${to}" must have the same {tag} for a task to move between them, or the database must be created with --partitions 1`,
