@@ -380,8 +380,8 @@ export const limits = {
    */
   isolationPauseMaxMs: 60_000,
   /**
-   * After pausing for `isolationPauseMaxMs`, ordinary work continues for this long before more work
-   * runs alone.
+   * When workers have paused for `isolationPauseMaxMs` so that work suspected of a crash could run
+   * alone, they do their ordinary work for this long before they pause again.
    */
   isolationBreakMs: 10_000,
   /**

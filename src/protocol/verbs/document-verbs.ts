@@ -136,7 +136,7 @@ export const documentVerbs = defineVerbs(common, {
     kind: "change",
     traits: { partition: "none", effect: "configures", waits: true, traced: false, level: 1 },
     role: "admin",
-    help: "Evicts a permanently lost member, so that it stops delaying finality once the others agree. Safe to repeat.",
+    help: "Evicts a member that is lost for good. Once the other members have agreed, changes become final without waiting for it. Safe to repeat.",
     request: {
       document,
       source,

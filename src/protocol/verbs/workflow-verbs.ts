@@ -164,7 +164,7 @@ export const workflowVerbs = defineVerbs(common, {
     kind: "admin",
     since: "0.7.0",
     traits: { partition: "id", effect: "drains", waits: false, traced: false, level: 4 },
-    help: "Free the outcome of a question before it expires. Its id then stands for a new question.",
+    help: "Delete the stored answer or error of a question before it expires. Asking again with the same id then creates a new question.",
     request: { ...named, question },
     response: { removed: flag("false if the question is unknown, or may still be answered") },
   },
