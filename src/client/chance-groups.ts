@@ -36,7 +36,8 @@ export class ChanceGroups {
     const other = others.find((name) => slotOfName(name) !== slot);
     if (other === undefined) return;
     this.#hasChecked = true;
-    this.#warnUnlessSinglePartition(first, other).catch(() => (this.#hasChecked = false));
+    // A hint is not worth a second request.
+    this.#warnUnlessSinglePartition(first, other).catch(() => {});
   }
 
   async #warnUnlessSinglePartition(first: string, other: string): Promise<void> {

@@ -1,6 +1,7 @@
 /** Atomic groups and moves whose names have no common tag. */
 import assert from "node:assert/strict";
 import { suite, test, type TestContext } from "node:test";
+import { HttpChannel } from "../../src/client/http/http-channel.ts";
 import { open, type Truba, type WorkflowContext } from "../../src/index.ts";
 import { until } from "../support/checks.ts";
 import { ways, world } from "./ways.ts";
@@ -43,6 +44,21 @@ suite("an atomic group without a common tag", () => {
       assert.match(String(warnings[0]), /by chance: "user:\d+" and "emails"/);
       assert.match(String(warnings[0]), remedies);
     });
+
+  test("warns with two partitions", async (t) => {
+    const warnings = warningsOf(t);
+    await using db = await open({ memory: true, partitions: 2 });
+    await signUp(db, "");
+    assert.equal(warnings.length, 1);
+  });
+
+  test("asks for the partitions only once, even if a proxy refuses that", async (t) => {
+    await using here = await world("over HTTP");
+    const asking = t.mock.method(HttpChannel.prototype, "where", () => Promise.reject(new Error()));
+    await assert.rejects(signUp(here.db, ""));
+    // The other call is that of signUp itself.
+    assert.equal(asking.mock.callCount(), 2);
+  });
 
   test("does not warn with one partition", async (t) => {
     const warnings = warningsOf(t);
