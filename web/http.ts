@@ -70,6 +70,11 @@ export interface RequestOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
+/** `fetch` refuses a URL with a login, which a relative one inherits from the page's own URL. */
+export function absolute(url: string): URL {
+  return new URL(url, location.origin + location.pathname);
+}
+
 /** Throws {@link ResponseError} or {@link NoResponseError}. */
 export async function send(url: string, options: RequestOptions = {}): Promise<Response> {
   const token = storedToken();
@@ -82,11 +87,12 @@ export async function send(url: string, options: RequestOptions = {}): Promise<R
     ...options.headers,
   };
   const { signal = null } = options;
-  // `fetch` refuses a URL with a login, which a relative one inherits from the page's own URL.
-  const target = new URL(url, location.origin + location.pathname);
-  const answer = await fetch(target, { ...options, headers, signal, redirect: "manual" }).catch(
-    noAnswer,
-  );
+  const answer = await fetch(absolute(url), {
+    ...options,
+    headers,
+    signal,
+    redirect: "manual",
+  }).catch(noAnswer);
   // The node never redirects, but the login of an application or a proxy does.
   if (answer.type === "opaqueredirect")
     throw new ResponseError(401, { code: "Signed out", detail: "reload the page to sign in." });

@@ -5,7 +5,7 @@
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { must } from "../../src/base/assert.ts";
 import { useRefreshed } from "../documents/refreshing.ts";
-import { storeToken, storedToken } from "../http.ts";
+import { absolute, storeToken, storedToken } from "../http.ts";
 import { renderPage } from "../render-page.ts";
 import { base64Of } from "../values.ts";
 
@@ -27,7 +27,7 @@ function TestPage() {
   const { connection, messages } = useMessages(token);
   const request = async (url: string, options: RequestInit) => {
     const headers = token === undefined ? {} : { authorization: `Bearer ${token}` };
-    const response = await fetch(url, { ...options, headers, cache: "no-store" });
+    const response = await fetch(absolute(url), { ...options, headers, cache: "no-store" });
     const text = await response.text();
     if (response.status === 401 && token === storedToken()) setNeedsToken(true);
     const { ok, status, statusText } = response;

@@ -95,7 +95,8 @@ suite("the page /test", { skip: notBuilt || noChromium }, () => {
 
   test("/d/NAME/test edits the named document, and reconnects after the node restarts", async () => {
     await using a = await documentNode("a");
-    const page = await openPage(browser, `${a.url}/d/notes/test`, {
+    // A link may carry a login, which the page's own requests must not inherit.
+    const page = await openPage(browser, `${a.url.replace("//", "//ann:secret@")}/d/notes/test`, {
       viewport: { width: 360, height: 740 },
     });
     await submit(page, `[{"op":"add","path":"/<img src=x onerror=alert(1)>","value":"<b>"}]`);
