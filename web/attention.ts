@@ -1,6 +1,6 @@
 /** Finds the problems that need an operator's attention, each with a link to the relevant view. */
 import { sizeText } from "../src/base/size.ts";
-import { type Trouble, troubleOf } from "../src/protocol/health-text.ts";
+import { type Trouble, longStepText, troubleOf } from "../src/protocol/health-text.ts";
 import type { NodeStatus } from "../src/protocol/node-status.ts";
 import type { FoundQueues } from "../src/protocol/overview.ts";
 import { newerWorkerAdvice } from "../src/protocol/workflow-names.ts";
@@ -98,13 +98,18 @@ function ofQueues({ dead, unattended }: TroubledQueues): Maybe[] {
 
 function ofWork({ workflows, kinds }: NodeStatus): Maybe[] {
   const ofRuns = workflows.flatMap((runs): Maybe[] => {
-    const { workflow, failed, blocked, due, overdueMs, needNewerWorker = 0 } = runs;
+    const { workflow, failed, blocked, due, overdueMs, needNewerWorker = 0, longStep } = runs;
     const to = (state?: string): string => href(["workflows", workflow], { state });
     const late = `${counted(due, "run")} of ${workflow} waiting for a worker`;
     return [
       failed > 0 && bad(to("failed"), `${counted(failed, "failed run")} of ${workflow}`),
       blocked > 0 && bad(to("blocked"), `${counted(blocked, "blocked run")} of ${workflow}`),
       overdueMs >= overdueMinMs && mild(to(), `${late}, for up to ${spanText(overdueMs)}`),
+      longStep !== undefined &&
+        mild(
+          href(["workflows", workflow, longStep.id]),
+          `In ${workflow}, ${longStepText(longStep)}`,
+        ),
       needNewerWorker > 0 &&
         mild(
           to(),

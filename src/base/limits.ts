@@ -804,6 +804,10 @@ export const limits = {
    * [late](queues-and-sessions.md#health).
    */
   lateAfterMs: 60_000,
+  /** A task or a step that has run this long is reported, even if no other work waits for it. */
+  hungAfterMs: 600_000,
+  /** A status looks for such a step in this many of a workflow's oldest running runs per partition. */
+  runsCheckedForHangsCount: 20,
   /**
    * Number of latest deliveries that decide whether a queue is
    * [failing](queues-and-sessions.md#health). More than half must have failed.

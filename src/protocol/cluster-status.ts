@@ -3,7 +3,7 @@ import { type ValuesOf, choice, count, flag, list, object, text } from "./verbs/
 import { counts as taskCounts } from "./verbs/queue-fields.ts";
 import { scheduleVerbs } from "./verbs/schedule-verbs.ts";
 import { sessionVerbs } from "./verbs/session-verbs.ts";
-import { runCounts, workflow as workflowName } from "./verbs/workflow-fields.ts";
+import { id as runId, runCounts, workflow as workflowName } from "./verbs/workflow-fields.ts";
 
 /** Why a replica is not healthy. `disconnected`: it has no direct link to its leader. */
 export const replicaProblems = [
@@ -133,6 +133,11 @@ const workflowStatus = {
   due: count("due runs that no worker has taken"),
   overdueMs,
   needNewerWorker: count("overdue runs that workers before version 0.7.0 cannot take").optional(),
+  longStep: object({
+    id: runId,
+    name: text("name of the step"),
+    runMs: count("how long its attempt has run"),
+  }).optional(),
 };
 
 const { schedule, queue, kind, workflow, error } = scheduleVerbs["schedule.get"].response;

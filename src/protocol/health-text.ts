@@ -1,5 +1,6 @@
-/** A queue's health in words, for the console and for `truba status`. */
+/** The health of a queue or a workflow in words, for the console and for `truba status`. */
 import { spanText } from "../base/time/span-text.ts";
+import type { WorkflowStatus } from "./cluster-status.ts";
 import type { Percentiles, QueueHealth } from "./results/queue-results.ts";
 
 export interface Trouble {
@@ -25,7 +26,8 @@ export function troubleOf(health: QueueHealth | undefined): Trouble | undefined 
     text: `is ${oldestWaitMs < 1_000 ? "" : `${spanText(oldestWaitMs)} `}late: ${why}`,
     advice,
   });
-  const hungAdvice = "Restart that worker, and give its handler a timeout.";
+  const hungAdvice =
+    "If it hangs, restart that worker, and give its handler a timeout. Let a long task report its progress.";
   switch (late) {
     case "unattended":
       return trouble("no worker takes its tasks", "Start a worker.");
@@ -41,7 +43,7 @@ export function troubleOf(health: QueueHealth | undefined): Trouble | undefined 
         ? trouble(`no delivery succeeds${reason}`, failureAdvice)
         : trouble(
             `task ${blockedBy} fails, and blocks its group`,
-            "Fix the cause of its error, or cancel it.",
+            `${failureAdvice} Cancel that task only if it can never succeed.`,
           );
     case "limit":
       return trouble(
@@ -56,6 +58,11 @@ export function troubleOf(health: QueueHealth | undefined): Trouble | undefined 
     default:
       return late satisfies never;
   }
+}
+
+/** It quotes the name of the step and the id of the run, which are users' text. */
+export function longStepText({ id, name, runMs }: NonNullable<WorkflowStatus["longStep"]>): string {
+  return `step "${name}" of run ${id} has run for ${spanText(runMs)}, and may hang`;
 }
 
 /** When the queue will be done. */

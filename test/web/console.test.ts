@@ -123,6 +123,13 @@ suite("the console's list of findings", () => {
     ]);
   });
 
+  test("a step that may hang links to its run", () => {
+    const longStep = { id: "order-7", name: "charge", runMs: 660_000 };
+    assert.deepEqual(found({ workflows: [{ ...calm.workflows[0], longStep }] }), [
+      'mild #/workflows/order/order-7 In order, step "charge" of run order-7 has run for 11 min, and may hang',
+    ]);
+  });
+
   test("the console reports that requests fail on a node without a majority", () => {
     assert.deepEqual(found({ ready: false }), [
       "bad #/cluster Requests to n1 fail: it is loading, or cannot reach a majority of the nodes",

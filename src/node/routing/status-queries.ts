@@ -92,6 +92,7 @@ export function workflowsIn({ stack }: Partition, nowMs: number): WorkflowStatus
     const { workflow, running, waiting, blocked, failed, done, cancelled } = info;
     const kind = kindOfWorkflow(workflow);
     const { due, overdueMs, needNewerWorker } = stack.sessions.backlogOf(kind, nowMs);
+    const longStep = running > due ? longStepIn(stack, workflow, nowMs) : undefined;
     return {
       workflow,
       running,
@@ -103,8 +104,29 @@ export function workflowsIn({ stack }: Partition, nowMs: number): WorkflowStatus
       due,
       overdueMs,
       ...(needNewerWorker > 0 && { needNewerWorker }),
+      ...(longStep && { longStep }),
     };
   });
+}
+
+/** The longest running step, if it may hang. A run with such a step soon is among the oldest. */
+function longStepIn(
+  { workflows }: Partition["stack"],
+  workflow: string,
+  nowMs: number,
+): WorkflowStatus["longStep"] {
+  const request = { workflow, state: "running", count: limits.runsCheckedForHangsCount } as const;
+  return workflows.reads
+    .list(request, Infinity)
+    .runs.flatMap(({ id, runningSteps = [] }) =>
+      runningSteps.map(({ name, startedAtMs }) => ({
+        id,
+        name,
+        runMs: Math.floor(nowMs - startedAtMs),
+      })),
+    )
+    .filter(({ runMs }) => runMs >= limits.hungAfterMs)
+    .sort((a, b) => b.runMs - a.runMs)[0];
 }
 
 function dueIn(statuses: readonly { readonly due: number }[]): number {

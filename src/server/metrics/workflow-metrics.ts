@@ -24,6 +24,11 @@ export function workflowMetrics(node: Node): readonly Metric[] {
       "How long the oldest due run has waited.",
       ({ overdueMs }) => overdueMs / 1_000,
     ),
+    ofStatus(
+      "long_step_seconds",
+      "How long the longest running step has run, if at least ten minutes; otherwise 0.",
+      ({ longStep }) => (longStep?.runMs ?? 0) / 1_000,
+    ),
     ofCounters(
       "runs_started_total",
       "Runs that started in partitions that this node led.",

@@ -68,6 +68,8 @@ function summedWorkflows(parts: readonly WorkflowStatus[]): readonly WorkflowSta
     for (const name of [...runStates, "due"] as const) sum[name] += before?.[name] ?? 0;
     if (before?.needNewerWorker !== undefined)
       sum.needNewerWorker = before.needNewerWorker + (part.needNewerWorker ?? 0);
+    if (before?.longStep !== undefined && before.longStep.runMs > (part.longStep?.runMs ?? 0))
+      sum.longStep = before.longStep;
     sums.set(part.workflow, sum);
   }
   return [...sums.values()];

@@ -168,6 +168,46 @@ suite("late and failing queues", () => {
     assert.deepEqual(await world.causesOver(3 * minute), ["hung"]);
   });
 
+  for (const [others, count] of [
+    ["nothing else waits", 0],
+    ["the other handlers go on", 5],
+  ] as const)
+    test(`Q97: one hung handler is reported after ten minutes, although ${others}`, async () => {
+      await using world = await openWorld();
+      const { task } = await world.queue.push("hangs");
+      world.queue.work({ concurrency: 8 }, async (it) => {
+        if (it.text() === "hangs") return never();
+        await it.progress("half");
+      });
+      const push = () => world.queue.pushEach(items(count).map((value) => ({ value })));
+      assert.deepEqual(await world.causesOver(9 * minute, push), []);
+      assert.deepEqual(await world.causesOver(2 * minute, push), ["hung"]);
+      assert.equal((await world.health()).longest?.task, task);
+      assert.equal(await world.sample('truba_queue_late{queue="jobs"}'), 1);
+    });
+
+  test("a long task is reported only when its reports of progress have ended", async () => {
+    await using world = await openWorld();
+    await world.queue.push("long");
+    world.queue.work(async (task) => {
+      for (let i = 0; i < 4; i++) await world.sleep(5 * minute).then(() => task.progress(i));
+      await never();
+    });
+    assert.deepEqual(await world.causesOver(29 * minute), []);
+    assert.deepEqual(await world.causesOver(2 * minute), ["hung"]);
+  });
+
+  test("one hung handler does not hide that the other deliveries fail", async () => {
+    await using world = await openWorld();
+    await world.queue.push("hangs");
+    world.queue.work({ ...quiet, concurrency: 8 }, (it) =>
+      it.text() === "hangs" ? never() : assert.fail("down"),
+    );
+    await world.clock.advance("11m");
+    await world.queue.pushMany(items(9));
+    assert.deepEqual(await world.causesOver(minute), ["failing"]);
+  });
+
   test("long tasks are no finding once one has ended, or while they report progress", async () => {
     await using world = await openWorld();
     const first = (await world.queue.pushMany(items(9)))[0]?.task;
@@ -248,6 +288,18 @@ suite("late and failing queues", () => {
     assert.equal(error?.reason, `502 Bad Gateway (request 7f${error?.task})`);
   });
 
+  test("after an outage, the tasks that wait for a retry have a time to drain", async () => {
+    await using world = await openWorld();
+    let isDown = true;
+    world.queue.work(quiet, () => assert.ok(!isDown));
+    await world.causesOver(7 * minute, () => world.queue.pushMany(items(10)));
+    assert.equal((await world.health()).growing, true);
+    isDown = false;
+    await world.causesOver(minute);
+    const { drainMs = 0, oldestWaitMs } = await world.health();
+    assert.deepEqual([drainMs > minute && drainMs < 10 * minute, oldestWaitMs], [true, 0]);
+  });
+
   test("a queue in which a tenth of the deliveries fail is not failing", async () => {
     await using world = await openWorld();
     let count = 0;
@@ -271,6 +323,38 @@ suite("late and failing queues", () => {
       assert.deepEqual(await world.causesOver(3 * minute, push), [late]);
       assert.equal((await world.health()).blockedBy, task);
     });
+
+  test("after an outage, the advice for a blocked group is a retry, which loses no task", async () => {
+    await using world = await openWorld();
+    await world.queue.pushMany(items(2), { group: "a" });
+    let isDown = true;
+    world.queue.work({ ...quiet, backoff: { first: "1h" } }, () => assert.ok(!isDown));
+    await world.clock.advance("5m");
+    isDown = false;
+    assert.match(must(troubleOf(await world.health())).advice, /then retry the tasks\./);
+    await world.queue.retry();
+    assert.deepEqual(await world.causesOver(10_000), []);
+    assert.equal((await world.health()).recent.done, 2);
+  });
+});
+
+test("the longest step that has run for ten minutes is reported, until it ends", async () => {
+  await using world = await openWorld();
+  const orders = world.db.workflows("order");
+  const seconds = () => world.sample('truba_workflow_long_step_seconds{workflow="order"}');
+  orders.work({ concurrency: 20 }, (ctx, minutes: number) =>
+    ctx.step("charge", () => world.sleep(minutes * minute)),
+  );
+  await orders.start(20);
+  await world.clock.advance("1m");
+  // These spread over all partitions.
+  for (let i = 0; i < 12; i++) await orders.start(15);
+  await world.clock.advance("8m");
+  assert.equal(await seconds(), 0);
+  await world.clock.advance("3m");
+  assert.equal(await seconds(), 12 * 60);
+  await world.clock.advance("9m");
+  assert.equal(await seconds(), 0);
 });
 
 suite("retry all", () => {

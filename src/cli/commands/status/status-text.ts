@@ -8,6 +8,7 @@ import type {
   PlacementStatus,
   WorkflowStatus,
 } from "../../../protocol/cluster-status.ts";
+import { longStepText } from "../../../protocol/health-text.ts";
 import type { ClusterMemberStatus, Heartbeat } from "../../../protocol/heartbeat.ts";
 import type { ArchiveStatus, HandlerStatus, InboxStatus } from "../../../protocol/node-status.ts";
 import type { WorkStatus } from "../../../protocol/overview.ts";
@@ -174,6 +175,7 @@ function runsText(runs: WorkflowStatus): string | undefined {
   if (runs.due > 0) parts.push(`${runs.due} not taken, ${oldestText(runs.overdueMs)}`);
   if (runs.needNewerWorker !== undefined)
     parts.push(`${runs.needNewerWorker} waiting for ${newerWorkerAdvice}`);
+  if (runs.longStep !== undefined) parts.push(escaped(longStepText(runs.longStep)));
   return parts.length === 0 ? undefined : `workflow ${runs.workflow}: ${parts.join(", ")}`;
 }
 

@@ -34,6 +34,8 @@ export class Outcomes {
   };
   /** The last success or report of progress. */
   progressAtMs = 0;
+  /** The last report of progress. */
+  reportedAtMs = 0;
   /** When progress resumed after a stall. */
   steadySinceMs = 0;
   failedAtMs = 0;

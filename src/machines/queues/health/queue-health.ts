@@ -79,11 +79,29 @@ export class HealthCheck {
   }
 
   get lateness(): Lateness {
+    if (isUnattended(this.#tables, this.#queue, this.#nowMs)) return { late: "unattended" };
+    if (needsNoProgress(this.#tables, this.#queue)) return {};
+    const lateness = this.#latenessOfWaitingTasks();
+    // Any other problem affects more tasks than this one.
+    const isHung = lateness.late === undefined && this.#hasHungTask() && !this.isFailing;
+    return isHung ? { late: "hung" } : lateness;
+  }
+
+  /** A task that holds up no other would otherwise stay unnoticed for as long as its worker runs. */
+  #hasHungTask(): boolean {
+    const queue = this.#queue;
+    const longest = queue.count(leased) === 0 ? undefined : this.#longest();
+    const limitMs = Math.max(limits.hungAfterMs, patienceMs(queue));
+    if (longest === undefined || longest.runMs < limitMs) return false;
+    // The time of a report is known only for the whole queue.
+    const hasReported = this.#tables.notes.of(longest.task)?.progress !== undefined;
+    return !hasReported || this.#nowMs - (queue.outcomes?.reportedAtMs ?? 0) >= limitMs;
+  }
+
+  #latenessOfWaitingTasks(): Lateness {
     const tables = this.#tables;
     const queue = this.#queue;
-    if (isUnattended(tables, queue, this.#nowMs)) return { late: "unattended" };
     const limitMs = patienceMs(queue);
-    if (needsNoProgress(tables, queue)) return {};
     const isOld = (atMs = 0): boolean => this.#nowMs - atMs >= limitMs;
     const { progressAtMs, returnedAtMs, failedAtMs } = queue.outcomes ?? {};
     const hasWaited = this.oldestWaitMs >= limitMs;
@@ -116,7 +134,9 @@ export class HealthCheck {
     const queue = this.#queue;
     if (queue.count(waiting) + queue.retrying.size === 0) return { drainMs: 0 };
     const nowMs = this.#nowMs;
-    const spanMs = Math.min(this.oldestWaitMs, trendMaxFactor * patienceMs(queue));
+    // Tasks that wait for a retry belong to the backlog, although none of them is ready.
+    const waitMs = Math.max(this.oldestWaitMs, queue.retrying.size > 0 ? limits.lateAfterMs : 0);
+    const spanMs = Math.min(waitMs, trendMaxFactor * patienceMs(queue));
     const whole = this.#period(Math.max(nowMs - spanMs, queue.outcomes?.steadySinceMs ?? 0));
     const half = this.#period((whole.startMs + nowMs) / 2 - limits.activityIntervalMs);
     const halfMs = nowMs - half.startMs;

@@ -84,7 +84,7 @@ export class QueueMeter {
   done(queue: QueueState, leasedAtMs: number | undefined): void {
     if (this.#deferred) return void this.#deferred.push(this.done.bind(this, queue, leasedAtMs));
     this.count(queue, counters.done);
-    this.progressed(queue);
+    this.#progressed(queue);
     this.#outcomesOf(queue).succeeded(this.#time(queue, timings.run, leasedAtMs));
   }
 
@@ -101,8 +101,14 @@ export class QueueMeter {
     this.#outcomesOf(queue).returnedAtMs = this.#moment.timestamp;
   }
 
+  /** A handler has reported its progress. */
   progressed(queue: QueueState): void {
     if (this.#deferred) return void this.#deferred.push(this.progressed.bind(this, queue));
+    this.#progressed(queue);
+    this.#outcomesOf(queue).reportedAtMs = this.#moment.timestamp;
+  }
+
+  #progressed(queue: QueueState): void {
     const { timestamp } = this.#moment;
     const outcomes = this.#outcomesOf(queue);
     if (timestamp - outcomes.progressAtMs >= patienceMs(queue)) outcomes.steadySinceMs = timestamp;
