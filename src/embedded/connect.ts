@@ -70,7 +70,7 @@ export async function connect(
     processLabel: processLabel(),
     insert: insertIntoInbox,
   });
-  const mountConsole = consoleOf(respBackend(channel), channel);
+  const mountConsole = consoleOf(respBackend(channel));
   const db = new Truba(channel, { clock, random, mountConsole }, options);
   return Truba.reached(db, (untilMs) => channel.ready(untilMs));
 }

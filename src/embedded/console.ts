@@ -11,12 +11,8 @@ import { saysUnknownCommand } from "../protocol/matched-texts.ts";
 
 const consoleNames: NamesOf<ConsoleOptions> = { role: true, path: true, origins: true };
 
-/** Returns the `console` method of a database. `channel` is absent if its node cannot change. */
-export function consoleOf(
-  backend: ConsoleBackend,
-  channel?: Pick<RespChannel, "onLoss">,
-): (options?: ConsoleOptions) => MountedConsole {
-  const record = (): void => startRecording(backend);
+/** Returns the `console` method of a database. */
+export function consoleOf(backend: ConsoleBackend): (options?: ConsoleOptions) => MountedConsole {
   return (given) => {
     const {
       role = "read",
@@ -31,24 +27,8 @@ export function consoleOf(
       path: path === undefined ? undefined : checkedPath(path),
       origins: checkedOrigins(origins, "origins"),
     };
-    record();
-    channel?.onLoss(record);
     return handlerOf(load(parts));
   };
-}
-
-/**
- * A node records activity for the charts from the first request of a console on. After a restart or
- * a takeover, this request waits for the next node.
- */
-function startRecording(backend: ConsoleBackend): void {
-  const first = { method: "GET", url: "/health/live", headers: {}, body: new Uint8Array() };
-  const chunks = backend({ ...first, role: "read" }, new AbortController().signal);
-  // Any later request reports the same failure.
-  void chunks.next().then(
-    () => chunks.return(),
-    () => {},
-  );
 }
 
 async function load(parts: MountParts) {

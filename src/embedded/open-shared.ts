@@ -81,7 +81,7 @@ export async function openShared(path: string, options: OpenOptions): Promise<Em
       if (own !== undefined) return ports.listen(given, () => request.send());
       throw new TrubaError("BADCONFIG", 'only the owner can listen, and shared is "client"');
     };
-    const mountConsole = consoleOf(respBackend(channel), channel);
+    const mountConsole = consoleOf(respBackend(channel));
     hold.release();
     return new EmbeddedTruba(
       channel,

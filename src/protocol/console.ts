@@ -38,6 +38,8 @@ export interface MountParts {
 /** A node's side of its mounted consoles. */
 export interface ConsoleService {
   readonly answer: ConsoleBackend;
+  /** Records the data of the charts from now on, and not only from the first request on. */
+  record(): void;
   /** Ends event streams, and refuses further requests. */
   stop(): void;
 }

@@ -55,13 +55,16 @@ export async function ownFolder(parts: OwnerParts): Promise<Ownership> {
       return "OK";
     }),
   ]);
-  const port = new ClientPort(embeddedContext({ node, logger }), commands);
+  const context = embeddedContext({ node, logger });
+  const port = new ClientPort(context, commands);
   const lock = must(files.lockOf(directory.path));
   await port.listen(new SharedListener(lock), directory.address).catch(async (error: unknown) => {
     await node.stop();
     throw error;
   });
   lock.noteServing();
+  // A console may be mounted in any other process.
+  context.mounts?.record();
   const others = parts.openPorts?.(node);
   const stop: Ownership["stop"] = async ({ isClosing }) => {
     const { archive } = node;

@@ -337,16 +337,18 @@ test("a mounted console has no higher role than the token of its connection", as
   assert.equal(await outcome(site.post("queue.push", push)), "NOPERM");
 });
 
-test("the charts are recorded again after a takeover, before anybody visits", async (t) => {
+test("each owner of a shared directory records the charts, before any console has asked", async (t) => {
   using directory = new TemporaryDirectory();
   const recording = t.mock.method(ActivityRecorder.prototype, "run").mock;
   const recordersCount = () => new Set(recording.calls.map((call) => call.this)).size;
   await using owner = await open(directory.path, { shared: true });
-  await using web = await open(directory.path, { shared: true });
-  web.console();
-  await eventually(() => recordersCount() === 1);
+  await using worker = await open(directory.path, { shared: true });
+  assert.equal(recordersCount(), 1);
   await owner.close();
-  await eventually(() => recordersCount() === 2);
+  using site = await serve(worker.console({ path }));
+  await worker.queues();
+  assert.equal(await outcome(site.post("queue.list", {})), 200);
+  assert.equal(recordersCount(), 2);
 });
 
 test("console names an invalid option at once", async () => {

@@ -56,7 +56,7 @@ export function Chart({ title, unit, timesMs, lines, format = shortText }: Chart
   const shown = ({ values }: Line): string => {
     const value =
       pointed === undefined ? values.findLast((each) => each !== null) : values[pointed];
-    return value === null ? "none" : format(value ?? 0);
+    return value === null || timesMs.length === 0 ? "none" : format(value ?? 0);
   };
   const peaks = lines.map(
     ({ label, values }) => `${label} ${format(Math.max(0, ...values.map(Number)))}`,

@@ -264,6 +264,7 @@ async function serve(parts: ServeParts): Promise<void> {
   }
   warnOfUpgrade(node, logger);
   warnIfSingleVoter(context);
+  context.mounts?.record();
   deliveries.run();
   node.onFatal((error) => {
     running.failed = true;

@@ -55,6 +55,14 @@ export class Mount {
 
   constructor(parts: MountParts) {
     this.#parts = parts;
+    // A node records activity for the charts from its first request on.
+    const first = { method: "GET", url: "/health/live", headers: {}, body: Buffer.alloc(0) };
+    const chunks = parts.backend({ ...first, role: "read" }, new AbortController().signal);
+    // Any later request reports the same failure.
+    void chunks.next().then(
+      () => chunks.return(),
+      () => {},
+    );
   }
 
   /** Whether the URL is below the option `path`, or there is no such option. */

@@ -9,7 +9,7 @@ import { shown } from "../../base/shown-value.ts";
 import { stopping } from "../../node/readiness.ts";
 import type { ConsoleBackend, ConsoleHead, ConsoleRequest } from "../../protocol/console.ts";
 import { allows } from "../access.ts";
-import { ActivityRecorder } from "../status/activity-recorder.ts";
+import type { ActivityRecorder } from "../status/activity-recorder.ts";
 import { checkBodyHeaders } from "../http/bodies.ts";
 import { checkedBody, checkedHead } from "../http/call-check.ts";
 import { DocumentStreams } from "../http/document-streams.ts";
@@ -35,15 +35,14 @@ export class MountedRoutes {
   readonly #context: ServerContext;
   readonly #routes: readonly Route[];
   readonly #documentStreams: DocumentStreams;
-  readonly #ownActivity: ActivityRecorder | undefined;
 
-  constructor(context: ServerContext, activity: ActivityRecorder | undefined) {
+  constructor(context: ServerContext, activity: ActivityRecorder) {
     const { node, version } = context;
     this.#context = context;
     this.#documentStreams = new DocumentStreams(node.documents);
     const routes = routeTable({
       context,
-      activity: activity ?? (this.#ownActivity = new ActivityRecorder(context)),
+      activity,
       documentStreams: this.#documentStreams,
       metrics: {
         contentType: "text/plain; version=0.0.4; charset=utf-8",
@@ -55,7 +54,6 @@ export class MountedRoutes {
       routes.filter(({ group }) => group !== "exercise"),
       version,
     );
-    void this.#ownActivity?.run();
   }
 
   async *answer(request: ConsoleRequest, signal: AbortSignal): ReturnType<ConsoleBackend> {
@@ -79,7 +77,6 @@ export class MountedRoutes {
   }
 
   stop(): void {
-    this.#ownActivity?.stop();
     this.#documentStreams.end(stopping());
   }
 

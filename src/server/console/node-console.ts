@@ -1,14 +1,15 @@
-/** A node's side of mounted consoles. It costs nothing until the first request loads the routes. */
+/** A node's side of mounted consoles. The first request loads the routes. */
 import { unloadable } from "../../base/unloadable.ts";
 import { stopping } from "../../node/readiness.ts";
 import type { ConsoleBackend, ConsoleRequest, ConsoleService } from "../../protocol/console.ts";
-import type { ActivityRecorder } from "../status/activity-recorder.ts";
+import { ActivityRecorder } from "../status/activity-recorder.ts";
 import type { ServerContext } from "../server-context.ts";
 import type { MountedRoutes } from "./mounted-routes.ts";
 
 export class NodeConsole implements ConsoleService {
   readonly #context: ServerContext;
-  readonly #activity: ActivityRecorder | undefined;
+  #activity: ActivityRecorder | undefined;
+  #ownActivity: ActivityRecorder | undefined;
   #routes: MountedRoutes | undefined;
   #isStopped = false;
 
@@ -18,15 +19,23 @@ export class NodeConsole implements ConsoleService {
     this.#activity = activity;
   }
 
+  record(): ActivityRecorder {
+    if (this.#activity !== undefined) return this.#activity;
+    this.#activity = this.#ownActivity = new ActivityRecorder(this.#context);
+    void this.#activity.run();
+    return this.#activity;
+  }
+
   async *answer(request: ConsoleRequest, signal: AbortSignal): ReturnType<ConsoleBackend> {
     const loaded = await import("./mounted-routes.ts").catch(unloadable);
     if (this.#isStopped) throw stopping();
-    this.#routes ??= new loaded.MountedRoutes(this.#context, this.#activity);
+    this.#routes ??= new loaded.MountedRoutes(this.#context, this.record());
     yield* this.#routes.answer(request, signal);
   }
 
   stop(): void {
     this.#isStopped = true;
+    this.#ownActivity?.stop();
     this.#routes?.stop();
   }
 }
