@@ -3,7 +3,7 @@
  * library sends every verb meanwhile. Nodes are upgraded in turn, one is rolled back, and the
  * upgrade is finished. After each step the digests must be equal, and every node must return the
  * large values of all steps. At the end no write is lost or doubled. Workers of both versions share
- * runs throughout.
+ * runs throughout. The programs of the released manual must still compile and run.
  *
  *     npm run build && node --import tsx test/long/upgrade/main.ts
  *
@@ -30,6 +30,7 @@ import { ServerProcess, run } from "../../support/processes/program.ts";
 import { TemporaryDirectory } from "../../support/resources.ts";
 import { SharedRuns } from "./shared-runs.ts";
 import { buildRelease } from "./released-build.ts";
+import { assertManualHolds } from "./released-manual.ts";
 
 const releaseCommit = "fa5d5806";
 /** A lost connection ends its leases and sessions, and a change of a document is never resent. */
@@ -232,6 +233,7 @@ async function assertRollsBack(backup: string, tag: string, config: string): Pro
   }
 }
 
+console.log(`the released manual: All held: ${await assertManualHolds(release)} programs`);
 const ledger = [join(import.meta.dirname, "ledger-main.ts"), "--release", release];
 const programs = ["--seed", String(randomInt(2 ** 30)), "--programs", "500"];
 execFileSync(process.execPath, ["--import", "tsx", ...ledger, ...programs], { stdio: "inherit" });

@@ -54,15 +54,19 @@ export class ExampleFolder {
   readonly #path: string;
   readonly #examples: readonly Example[];
 
-  /** `replaced`: substitutions in the examples, such as a free port for a well-known one. */
+  /**
+   * `replaced`: substitutions in the examples, such as a free port for a well-known one. Packages
+   * other than `truba` come from `checkout`.
+   */
   constructor(
     path: string,
     examples: readonly Example[],
     replaced: Readonly<Record<string, string>>,
+    checkout = repository,
   ) {
     this.#path = path;
     this.#examples = examples;
-    symlinkSync(join(repository, "node_modules"), join(path, "node_modules"), "dir");
+    symlinkSync(join(checkout, "node_modules"), join(path, "node_modules"), "dir");
     writeFileSync(join(path, "package.json"), `{ "type": "module" }`);
     writeFileSync(join(path, "tsconfig.json"), JSON.stringify(settings));
     for (const [i, { text }] of examples.entries()) {

@@ -1,0 +1,31 @@
+/** Compiles and runs the programs of the last release's manual, unchanged, on this source. */
+import assert from "node:assert/strict";
+import { globSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { TestNode } from "../../client/test-node.ts";
+import { ExampleFolder, examplesOf } from "../../support/docs/docs-examples.ts";
+import { TemporaryDirectory } from "../../support/resources.ts";
+
+/** Its programs need the application's tables in PostgreSQL, so they are only compiled. */
+const postgresPage = "docs/guides/transactions.md";
+
+/** `release` is a checkout. Resolves with the number of programs. */
+export async function assertManualHolds(release: string): Promise<number> {
+  const all = globSync("docs/**/*.md", { cwd: release }).flatMap((path) =>
+    examplesOf(readFileSync(join(release, path), "utf8")).map((example) => ({ ...example, path })),
+  );
+  const runnable = all.filter(({ path }) => path !== postgresPage);
+  assert.ok(runnable.length >= 20, `found only ${runnable.length} programs`);
+  await using node = await TestNode.start({ sessions: [] });
+  using compiled = new TemporaryDirectory();
+  using running = new TemporaryDirectory();
+  assert.equal(await new ExampleFolder(compiled.path, all, {}, release).typeErrors(), "");
+  const ports = { "127.0.0.1:8765": node.address, "http://127.0.0.1:8080": await node.httpUrl() };
+  const outcomes = await new ExampleFolder(running.path, runnable, ports, release).outcomes();
+  for (const [i, { path, line, expected }] of runnable.entries())
+    assert.deepEqual(
+      { path, line, ...outcomes[i] },
+      { path, line, printed: expected, error: undefined },
+    );
+  return all.length;
+}
