@@ -62,6 +62,8 @@ export class PushLimits {
     this.#reads.delete(queue);
     const refusal = refusalOf(push, known);
     if (refusal !== undefined) throw refusal;
+    // A program may have a queue for each tenant. A forgotten queue costs only one more read.
+    if (this.#wider.size >= limits.unusedQueuesKeptCount) this.#wider.clear();
     this.#wider.set(queue, known);
   }
 
