@@ -92,11 +92,6 @@ const refusals = {
     text: (queue: string, order: string) =>
       `queue "${queue}" has priorities, so its order cannot change; keep the order "${order}", or use a new queue`,
   },
-  unfinishedGroups: {
-    code: "BADVALUE",
-    text: (queue: string, count: number, limit: number | null) =>
-      `groupConcurrency cannot be ${limit === null ? "added to" : "removed from"} queue "${queue}" while ${count === 1 ? "a group has" : `${count} groups have`} unfinished tasks; ${limit === null ? "leave it out" : `keep groupConcurrency ${limit}`} until workers have finished them, or use a new queue`,
-  },
   firingUnfinished: {
     code: "EXISTS",
     text: (schedule: string, work: string, id: string) =>

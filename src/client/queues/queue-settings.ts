@@ -72,8 +72,6 @@ export interface QueueOptions<
    * The maximum number of tasks of one `group` that are leased at a time. With this option, a
    * delayed or failed task does not block its group. Default: one at a time, strictly in push
    * order.
-   *
-   * It cannot be added or removed while grouped tasks are unfinished.
    */
   readonly groupConcurrency?: number | undefined;
   /** The maximum number of deliveries per period, across all consumers. Default: no limit. */
@@ -105,7 +103,6 @@ export interface QueueChanges {
   readonly deadLetter?: string | null | undefined;
   readonly dedupWindow?: Duration | undefined;
   readonly concurrency?: number | null | undefined;
-  /** It cannot be added or removed while grouped tasks are unfinished. */
   readonly groupConcurrency?: number | null | undefined;
   readonly rate?: Rate | null | undefined;
   readonly keep?: Duration | null | undefined;

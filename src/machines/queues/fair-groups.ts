@@ -19,7 +19,6 @@ type WaitingTasks = TaskList | PriorityLists | undefined;
 
 class FairGroup implements TaskGroup {
   readonly name: string;
-  /** The number of its waiting, delayed and leased tasks. */
   size = 0;
   waitingCount = 0;
   leasedCount = 0;
@@ -71,6 +70,13 @@ class FairGroup implements TaskGroup {
     }
   }
 
+  clear(heap: HeapMeter): void {
+    const lists = this.#waiting;
+    for (const list of lists instanceof PriorityLists ? lists.releaseLists() : [lists])
+      list?.clear();
+    this.#replace(undefined, heap);
+  }
+
   #replace(lists: WaitingTasks, heap: HeapMeter): void {
     heap.bytes += emptyBytesOf(lists) - emptyBytesOf(this.#waiting);
     this.#waiting = lists;
@@ -109,21 +115,9 @@ export class FairGroups extends TaskGroups<FairGroup> {
     if (!keepsLimit) for (const group of this.byLeased.values()) this.#update(group);
   }
 
-  /** Whether the unfinished task at this address is the only one of its group. */
-  isOnlyTask(number: number, task: number): boolean {
-    return (this.byLeased.get(number) ?? this.groupFor(number, task)).size === 1;
-  }
-
-  /** If all slots of the group are taken, returns the newest lease. If that hangs, they all do. */
   blockerOf(number: number): number {
     const group = this.groupOfTask(number);
-    if (group === undefined || group.leasedCount < this.#limit) return 0;
-    const { deliveries } = this;
-    const leaseOf = (task: number): number => deliveries.leaseAt(deliveries.find(task));
-    let newest = 0;
-    for (const [task, holder] of this.byLeased)
-      if (holder === group && (newest === 0 || leaseOf(task) > leaseOf(newest))) newest = task;
-    return newest;
+    return group === undefined || group.leasedCount < this.#limit ? 0 : this.newestLeased(group);
   }
 
   changed(number: number, task: number, from: number, to: number): boolean {

@@ -379,6 +379,19 @@ export class QueueTables {
     return groups;
   }
 
+  /** After `groupConcurrency` was added or removed. No row changes, so an undo does the same. */
+  #replaceGroups(queue: QueueState, old: TaskGroups): void {
+    const groups = this.#createGroups(queue);
+    for (const state of [leased, delayed, waiting])
+      (state === waiting ? old.waiting : queue.numbersIn(state)).each(0, (number) => {
+        const task = this.tasks.find(number);
+        if (this.tasks.isGrouped(task)) groups.changed(number, task, absent, state);
+        return true;
+      });
+    old.discard();
+    queue.groups = groups;
+  }
+
   #queueChanged(before: number, after: number): void {
     if (!this.queues.isQueue(after === 0 ? before : after)) return;
     this.#deadLetterQueues = undefined;
@@ -410,11 +423,9 @@ export class QueueTables {
     const allowance = this.allowance(queue);
     const { groups, rules, unblockedCount } = queue;
     queue.row = row;
-    if (groups !== undefined && !haveSameGroupRule(rules, row.rules)) {
-      assert(groups.count === 0, "the rule of groups changes while they have tasks");
-      this.#heap.bytes -= groups.emptyBytes;
-      queue.groups = this.#createGroups(queue);
-    } else if (groups instanceof FairGroups) groups.setRules(row.rules);
+    if (groups !== undefined && !haveSameGroupRule(rules, row.rules))
+      this.#replaceGroups(queue, groups);
+    else if (groups instanceof FairGroups) groups.setRules(row.rules);
     if (this.allowance(queue) > allowance || queue.unblockedCount > unblockedCount)
       this.#limitLifted(queue);
     this.onEvent?.(queue.name);

@@ -14,8 +14,8 @@ import { type TaskGroup, TaskGroups, absent } from "./task-groups.ts";
 class SerialGroup extends NumberSet implements TaskGroup {
   readonly name: string;
   waitingCount = 0;
-  /** The leased task, or 0. */
-  leased = 0;
+  /** Above 1 only for the leases from before the queue lost its `groupConcurrency`. */
+  leasedCount = 0;
   place = 0;
   priority: Int64 = 0;
 
@@ -27,10 +27,6 @@ class SerialGroup extends NumberSet implements TaskGroup {
   get bytes(): number {
     return numberSetBytes + 40 + stringBytes(this.name) + mapEntryBytes;
   }
-
-  get leasedCount(): number {
-    return this.leased === 0 ? 0 : 1;
-  }
 }
 
 export class SerialGroups extends TaskGroups<SerialGroup> {
@@ -40,15 +36,20 @@ export class SerialGroups extends TaskGroups<SerialGroup> {
 
   /** Returns the task that gets the group's turn when this one is removed, or 0 if none does. */
   successor(number: number, task: number): number {
-    const group = this.byLeased.get(number) ?? this.named(must(this.tasks.groupOf(task)));
+    const holder = this.byLeased.get(number);
+    const group = holder ?? this.named(must(this.tasks.groupOf(task)));
     if (group === undefined || group.size === 1) return 0;
-    if ((group.leased || group.first) !== number) return 0;
+    const isLastBlocker = holder
+      ? group.leasedCount === 1
+      : group.leasedCount === 0 && group.first === number;
+    if (!isLastBlocker) return 0;
     return group.first === number ? group.nextAbove(number) : group.first;
   }
 
   blockerOf(number: number): number {
     const group = this.groupOfTask(number);
-    const blocker = group === undefined ? number : group.leased || group.first;
+    if (group === undefined) return 0;
+    const blocker = group.leasedCount > 0 ? this.newestLeased(group) : group.first;
     return blocker === number ? 0 : blocker;
   }
 
@@ -60,13 +61,9 @@ export class SerialGroups extends TaskGroups<SerialGroup> {
     if (to === absent) group.delete(number);
     group.waitingCount += this.countWaiting(number, this.tasks.priorityOf(task), from, to);
     if (isBehind) return false;
-    if (from === leased) {
-      group.leased = 0;
-      this.byLeased.delete(number);
-    } else if (to === leased) {
-      group.leased = number;
-      this.byLeased.set(number, group);
-    }
+    group.leasedCount += Number(to === leased) - Number(from === leased);
+    if (from === leased) this.byLeased.delete(number);
+    if (to === leased) this.byLeased.set(number, group);
     this.setPlace(group, 0);
     if (group.size > 0) return this.#maybeEnterLine(group);
     this.dropGroup(group);
@@ -78,7 +75,7 @@ export class SerialGroups extends TaskGroups<SerialGroup> {
   }
 
   #maybeEnterLine(group: SerialGroup): boolean {
-    if (group.leased !== 0) return false;
+    if (group.leasedCount > 0) return false;
     const { first } = group;
     const delivery = this.deliveries.find(first);
     if (this.deliveries.stateAt(delivery) !== waiting) return false;

@@ -27,12 +27,16 @@ export interface TaskGroup {
   readonly bytes: number;
   /** The task that it delivers next. */
   readonly first: number;
+  /** The number of its waiting, delayed and leased tasks. */
+  readonly size: number;
   readonly waitingCount: number;
   readonly leasedCount: number;
   /** Its place in line, or 0 while it is not in line. */
   place: number;
   /** The priority with which it has entered the line. */
   priority: Int64;
+  /** Frees the memory of its tasks. */
+  clear(heap: HeapMeter): void;
 }
 
 export interface GroupRows {
@@ -95,6 +99,23 @@ export abstract class TaskGroups<Group extends TaskGroup = TaskGroup> {
     return this.#prioritized.get(priority) ?? 0;
   }
 
+  /** Whether the unfinished task at this address is the only one of its group. */
+  isOnlyTask(number: number, task: number): boolean {
+    return (this.byLeased.get(number) ?? this.groupFor(number, task)).size === 1;
+  }
+
+  /** Frees all memory of the index, which must not be used again. */
+  discard(): void {
+    for (const group of this.#byName.values()) {
+      this.setPlace(group, 0);
+      group.clear(this.heap);
+      this.heap.bytes -= group.bytes;
+    }
+    this.waiting.clear();
+    this.#prioritized.clear();
+    this.heap.bytes -= this.emptyBytes;
+  }
+
   /** For a queue whose priorities have changed. Each group keeps its place. */
   replaceLine(replace: (line: Order) => Order): void {
     this.#line = replace(this.#line);
@@ -128,6 +149,16 @@ export abstract class TaskGroups<Group extends TaskGroup = TaskGroup> {
   protected groupOfTask(number: number): Group | undefined {
     const task = this.tasks.find(number);
     return task !== 0 && this.tasks.isGrouped(task) ? this.groupFor(number, task) : undefined;
+  }
+
+  /** Returns the task of the group that was leased last, or 0. If that hangs, they all do. */
+  protected newestLeased(group: Group): number {
+    const { deliveries } = this;
+    const leaseOf = (task: number): number => deliveries.leaseAt(deliveries.find(task));
+    let newest = 0;
+    for (const [task, holder] of this.byLeased)
+      if (holder === group && (newest === 0 || leaseOf(task) > leaseOf(newest))) newest = task;
+    return newest;
   }
 
   /** Returns the group of the task at this address, and creates it if needed. */

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { json, queue } from "../../../src/index.ts";
-import { Gate, eventually, pluck, refusal, until } from "../../support/checks.ts";
+import { Gate, eventually, pluck, until } from "../../support/checks.ts";
 import { noTasks, suiteWorld, ways } from "../ways.ts";
 
 const numbers = (count: number) => Array.from({ length: count }, (_, at) => at);
@@ -38,19 +38,19 @@ for (const way of ways)
       assert.equal(most, 5);
     });
 
-    test("Q101: a definition that adds the option is refused until the groups are finished", async () => {
-      const jobs = await here.queue(queue("serial"));
-      await jobs.push("a", { group: "g" });
-      const fair = here.db.queue(jobs.name, { groupConcurrency: 2 });
-      const { code, message } = await refusal(fair.create({ alter: true }));
-      assert.equal(code, "BADVALUE");
-      assert.match(
-        message,
-        /cannot be added to queue .* while a group has unfinished tasks; leave it/,
-      );
-      await (await jobs.pop())?.ack();
+    test("Q101: a deploy adds the option to a busy queue, and its rollback removes it", async () => {
+      const jobs = await here.queue(queue("serial", { schema }));
+      await jobs.pushMany([1, 2, 3, 4], { group: "g" });
+      const stuck = await jobs.pop();
+      const fair = here.db.queue(jobs.name, { schema, groupConcurrency: 2 });
       await fair.create({ alter: true });
-      assert.equal((await fair.stats()).groupConcurrency, 2);
+      const beside = await fair.popMany(9);
+      await jobs.create({ alter: true });
+      await stuck?.ack();
+      const blocked = await jobs.popMany(9);
+      await beside[0]?.ack();
+      const values = [beside, blocked, await jobs.popMany(9)].map((tasks) => pluck(tasks, "value"));
+      assert.deepEqual(values, [[2], [], [3]]);
     });
 
     test("Q102: a backlog is handled in full calls, whose results go to their tasks", async () => {

@@ -5,7 +5,7 @@ import { must } from "../../../src/base/assert.ts";
 import { limits } from "../../../src/base/limits.ts";
 import type { RequestOf } from "../../../src/protocol/verbs/requests.ts";
 import { pluck } from "../../support/checks.ts";
-import { QueueWorld, ask, changed, codeOf, pictureOf } from "./queue-world.ts";
+import { QueueReplica, QueueWorld, ask, changed, pictureOf } from "./queue-world.ts";
 
 const queue = "jobs";
 const turnsTableId = 69;
@@ -95,20 +95,73 @@ suite("groups with groupConcurrency", () => {
     assert.equal(world.take(9), "");
   });
 
-  test("Q101: the option is neither added nor removed while grouped tasks are unfinished", () => {
-    for (const [from, to] of [
-      [2, null],
-      [null, 2],
-    ] as const) {
-      const world = new World({ groupConcurrency: from });
-      world.add("a1 a2 -1");
-      assert.equal(codeOf(world.alter(to)), "BADVALUE");
-      for (let i = 0; i < 3; i++)
-        world.do("queue.nack", { queue, leases: [world.popOne(queue)], dead: true });
-      assert.deepEqual(world.alter(to), changed(true));
-      world.do("queue.revive", { queue });
-      assert.equal(world.take(9), to === null ? "a1 -1" : "a1 -1 a2");
-    }
+  test("Q101: a busy queue gains the option, which unblocks its groups at once", () => {
+    const world = new World({ groupConcurrency: null });
+    world.add("a1 b1 c1 a2 a3 b2 b3 b4 c2");
+    world.add("d1", { delayMs: 9_000 });
+    world.add("d2 -1");
+    const [stuck, failed, fatal] = world.pop(queue, 3);
+    world.nack(queue, must(failed), { delayMs: 9_000 });
+    world.do("queue.nack", { queue, leases: [must(fatal)], dead: true });
+    const woken: string[] = [];
+    world.queues.onReady = (name) => woken.push(name);
+    assert.deepEqual([world.alter(2), woken], [changed(true), [queue]]);
+    assert.deepEqual(
+      pictureOf(new QueueReplica(2).restore(world.replica)),
+      pictureOf(world.replica),
+    );
+    assert.equal(world.take(99), "a2 b2 c2 d2 -1 b3");
+    world.ack(queue, must(stuck));
+    world.do("queue.revive", { queue });
+    world.advance(9_000);
+    assert.equal(world.take(99), "a3 c1 d1");
+  });
+
+  for (const restarts of [false, true])
+    test(`Q101: without the option, a group waits for all its leases and is serial again${restarts ? ", after a restart" : ""}`, () => {
+      const world = new World({ groupConcurrency: 3 });
+      world.add("a1 a2 a3 a4 a5");
+      const [first, second, third] = world.pop(queue, 9);
+      assert.deepEqual(world.alter(null), changed(true));
+      if (restarts) world.restart();
+      world.ack(queue, must(third));
+      world.nack(queue, must(first));
+      assert.equal(world.take(9), "");
+      world.ack(queue, must(second));
+      const next = world.pop(queue, 9);
+      assert.deepEqual(pluck(next, "payload").map(String), ["a1"]);
+      world.ack(queue, ...next);
+      assert.deepEqual([world.drain(queue), world.turnsCount], [["a4", "a5"], 0]);
+    });
+
+  for (const [from, to] of [
+    [2, null],
+    [null, 2],
+  ] as const)
+    test(`an aborted atomic group undoes a change of the option from ${from} to ${to}`, () => {
+      const [world, untouched] = [0, 1].map(() => {
+        const each = new World({ implementation: "priority", groupConcurrency: from });
+        each.add("a1 a2 a3 b1 b2 c1");
+        each.add("a0 b0", { priority: -1 });
+        each.ack(queue, must(each.pop(queue, 3)[0]));
+        return each;
+      }) as [World, World];
+      const alter = ask("queue.alter", { queue, groupConcurrency: to });
+      world.group(alter, ask("queue.pop", { queue, count: 9 }), refused);
+      assert.deepEqual(pictureOf(world.replica), pictureOf(untouched.replica));
+      assert.equal(world.take(9), untouched.take(9));
+    });
+
+  test("the index that a change of the option replaces leaves no memory counted", () => {
+    const world = new World({ implementation: "priority" });
+    for (let i = 0; i < 60; i++) world.add("a1 b1", { priority: i % 3 });
+    world.add("c1 c2");
+    world.add("d1", { delayMs: 9_000 });
+    world.take(2);
+    for (const limit of [null, 3, null]) world.alter(limit);
+    world.do("queue.delete", { queue });
+    world.advance(limits.dedupMaxMs);
+    assert.equal(world.replica.state.heap.bytes, 0);
   });
 
   test("an aborted atomic group restores the turns, and the order of priorities", () => {

@@ -24,8 +24,9 @@ export interface ModelTask {
   expiresAtMs: number;
   payload: string;
   readonly key: string | undefined;
-  /** Only in queues with `groupConcurrency`. */
   readonly group: string | undefined;
+  /** The turn of its serial group, until it is delivered or moved. */
+  turn?: number | undefined;
   /** The leased task that this one replaces. */
   waitsFor?: number | undefined;
   state: TaskState;

@@ -1,8 +1,9 @@
-/** The queue model's rules for the groups of a queue with `groupConcurrency` (Q99 to Q101). */
+/** The queue model's rules for groups, with `groupConcurrency` (Q99 to Q101) and without. */
+import { must } from "../../../src/base/assert.ts";
 import type { Content, ModelQueue, ModelTask } from "./queue-model-content.ts";
 
 /** The unfinished tasks of a queue that have a group. A dead letter has none. */
-export function groupedIn({ tasks }: Content, queue: number, group?: string): ModelTask[] {
+function groupedIn({ tasks }: Content, queue: number, group?: string): ModelTask[] {
   return tasks.filter(
     (task) => task.queue === queue && task.state !== "dead" && isIn(task, group ?? task.group),
   );
@@ -14,31 +15,52 @@ export function deliverable(
   queue: ModelQueue,
   waiting: readonly ModelTask[],
 ): ModelTask[] {
-  const limit = queue.settings.groupConcurrency ?? Infinity;
-  const isAllowed = (task: ModelTask): boolean =>
-    !isIn(task, task.group) ||
-    (waiting.find((other) => isIn(other, task.group)) === task &&
-      groupedIn(content, queue.number, task.group).filter(isLeased).length < limit);
-  const placeOf = (task: ModelTask): number => turnOf(content, task)?.turn ?? task.number;
+  const isAllowed = (task: ModelTask): boolean => {
+    if (!isIn(task, task.group)) return true;
+    const group = groupedIn(content, queue.number, task.group);
+    const next = isSerial(queue) ? group[0] : waiting.find((other) => isIn(other, task.group));
+    return next === task && group.filter(isLeased).length < (queue.settings.groupConcurrency ?? 1);
+  };
+  const placeOf = (task: ModelTask): number =>
+    (isSerial(queue) ? task.turn : turnOf(content, task)?.turn) ?? task.number;
   const allowed = waiting.filter(isAllowed);
   return allowed
     .filter(({ priority }) => priority === allowed[0]?.priority)
     .sort((a, b) => placeOf(a) - placeOf(b));
 }
 
-/** Sends the task's group to the back of the line. Returns whether it has a group. */
+/** At a delivery, sends a fair group to the back of the line. Returns whether it has. */
 export function maybePassTurn(content: Content, task: ModelTask, turn: number): boolean {
-  if (!isIn(task, task.group)) return false;
+  task.turn = undefined;
+  if (!isIn(task, task.group) || isSerial(must(queueOf(content, task)))) return false;
   const earlier = turnOf(content, task);
   content.turns = content.turns.filter((each) => each !== earlier);
   content.turns.push({ queue: task.queue, group: task.group, turn });
   return true;
 }
 
+/** Before a task ends, returns the waiting task of its serial group that only it has blocked. */
+export function successorOf(content: Content, task: ModelTask): ModelTask | undefined {
+  const queue = queueOf(content, task);
+  if (queue === undefined || !isSerial(queue) || !isIn(task, task.group)) return undefined;
+  const group = groupedIn(content, task.queue, task.group);
+  const blockers = group.some(isLeased) ? group.filter(isLeased) : group.slice(0, 1);
+  const next = group.find((other) => other !== task);
+  return blockers.every((each) => each === task) && next?.state === "waiting" ? next : undefined;
+}
+
 export function forgetFinishedGroups(content: Content): void {
   content.turns = content.turns.filter(
     ({ queue, group }) => groupedIn(content, queue, group).length > 0,
   );
+}
+
+function queueOf({ queues }: Content, task: ModelTask): ModelQueue | undefined {
+  return queues.find(({ number }) => number === task.queue);
+}
+
+function isSerial({ settings }: ModelQueue): boolean {
+  return typeof settings.groupConcurrency !== "number";
 }
 
 function turnOf({ turns }: Content, task: ModelTask) {

@@ -41,8 +41,8 @@ import { freeId, hasRule, recordId, takenId } from "./queue-model-dedup.ts";
 import {
   deliverable,
   forgetFinishedGroups,
-  groupedIn,
   maybePassTurn,
+  successorOf,
 } from "./queue-model-groups.ts";
 import {
   applyRule,
@@ -269,8 +269,6 @@ export class QueueModel {
     const settings = { ...(policies.implementation === undefined ? old : unbounded), ...policies };
     if (!widens(settings, old)) return error("BADPRIORITYRANGE");
     if (limitsDeadLetters(settings)) return error("BADVALUE");
-    const changesGroups = (settings.groupConcurrency === null) !== (old.groupConcurrency === null);
-    if (changesGroups && groupedIn(this.content, queue.number).length > 0) return error("BADVALUE");
     queue.settings = settings;
     return changed(!this.isUpgraded || !isDeepStrictEqual(settings, old));
   }
@@ -301,6 +299,8 @@ export class QueueModel {
     const queue = this.#orDefault(request.queue);
     if (queue === undefined) return error("NOQUEUE");
     const { settings } = queue;
+    // The end of another task may use up operation numbers.
+    const { number } = this;
     const push = { queue, request, nowMs: this.timestamp };
     const known = takenId(this.content, push);
     if (known !== undefined && !hasRule(push))
@@ -311,7 +311,7 @@ export class QueueModel {
     if (holder !== undefined && request.ifExists !== "replace")
       return { kind: "pushed", task: holder.number, duplicate: true };
     const replaced = this.tasksOf(request.queue, "delayed").find(
-      ({ number }) => request.dedupReplace && number === known?.task,
+      (task) => request.dedupReplace && task.number === known?.task,
     );
     if (known !== undefined && replaced === undefined) {
       if (request.dedupExtend && !request.dedupReplace)
@@ -322,16 +322,13 @@ export class QueueModel {
       return error("PAYLOADTOOLARGE");
     const priority = BigInt(request.priority ?? 0);
     if (!takes(settings, priority)) return error("PRIORITYOUTOFRANGE");
-    const { turns } = this.content;
-    if (queued !== undefined) this.#drop(queued);
-    else if (replaced === undefined && this.#isFull(queue)) return error("QUEUEFULL");
-    if (replaced !== undefined) this.#drop(replaced);
-    recordId(this.content, push, this.number, known);
+    if ((queued ?? replaced) === undefined && this.#isFull(queue)) return error("QUEUEFULL");
+    recordId(this.content, push, number, known);
     if (keeper !== undefined) removeKept(this.content, keeper.number);
     if (running !== undefined) this.#recall(request.queue, running);
     const delayMs = request.delayMs ?? 0;
     this.content.tasks.push({
-      number: this.number,
+      number,
       queue: queue.number,
       priority,
       pushedAtMs: this.timestamp,
@@ -351,10 +348,9 @@ export class QueueModel {
       lease: 0,
       owner: undefined,
     });
-    // A replacement keeps its group's turn.
-    this.content.turns = turns;
-    forgetFinishedGroups(this.content);
-    return { kind: "pushed", task: this.number, duplicate: false };
+    // Only now, so that a replacement keeps its group's turn.
+    for (const old of new Set([queued, replaced])) if (old !== undefined) this.#drop(old);
+    return { kind: "pushed", task: number, duplicate: false };
   }
 
   #pop({ request, owner, worker }: Extract<AnyQueueRequest, { verb: "queue.pop" }>): Outcome {
@@ -557,10 +553,14 @@ export class QueueModel {
     if (state === "done") return { kind: "count", count: this.#dropDone(this.doneOf(name)) };
     const withdrawn = this.deathsOf(name).filter((death) => state === "dead" && death.wasRemoved);
     this.content.deaths = this.content.deaths.filter((death) => !withdrawn.includes(death));
+    const waiting = this.tasksOf(name, "waiting");
+    // Groups have no order of delivery in advance, so a purge takes their tasks by number.
+    if (waiting.some(({ group }) => group !== undefined))
+      waiting.sort((a, b) => a.number - b.number);
     const all =
       state === "dead"
         ? this.tasksOf(name, "dead")
-        : [...this.tasksOf(name, "waiting"), ...(keepDelayed ? [] : this.tasksOf(name, "delayed"))];
+        : [...waiting, ...(keepDelayed ? [] : this.tasksOf(name, "delayed"))];
     const gone = all.slice(0, sweepRows);
     for (const task of gone) this.#drop(task, "removed");
     if (state !== "dead" && this.isUpgraded) {
@@ -643,6 +643,7 @@ export class QueueModel {
       Object.assign(task, { queue: to.number, origin: undefined, waitsFor: undefined }, noLosses);
     forgetFinishedGroups(this.content);
     task.priority = priority;
+    task.turn = undefined;
     task.due = due;
     task.state = task.due > 0 || task.waitsFor !== undefined ? "delayed" : "waiting";
     return changed(true);
@@ -667,10 +668,10 @@ export class QueueModel {
         .sort((a, b) => a.due - b.due || a.number - b.number);
     for (const task of inState("leased")) this.#lose(task);
     for (const task of inState("delayed")) Object.assign(task, { state: "waiting", due: 0 });
-    for (const task of this.content.tasks.filter(
+    const expired = this.content.tasks.filter(
       (each) => isFree(each) && each.expiresAtMs > 0 && each.expiresAtMs <= now,
-    ))
-      this.#drop(task);
+    );
+    for (const task of expired.sort((a, b) => a.expiresAtMs - b.expiresAtMs)) this.#drop(task);
     this.content.done = this.content.done.filter((task) => !this.#isGone(task));
     for (const task of this.content.tasks.filter((each) => this.#isGone(each))) this.#drop(task);
     for (const { number } of keepTimes(this.content)) maybeExpire(this.content, number, now);
@@ -734,11 +735,15 @@ export class QueueModel {
     );
   }
 
-  #unblock({ number }: ModelTask): void {
-    const next = this.content.tasks.find(({ waitsFor }) => waitsFor === number);
-    if (next === undefined) return;
-    next.waitsFor = undefined;
-    if (next.due <= this.timestamp) Object.assign(next, { state: "waiting", due: 0 });
+  /** Advances the key and the serial group of a task that ends. */
+  #unblock(task: ModelTask): void {
+    const next = this.content.tasks.find(({ waitsFor }) => waitsFor === task.number);
+    if (next !== undefined) {
+      next.waitsFor = undefined;
+      if (next.due <= this.timestamp) Object.assign(next, { state: "waiting", due: 0 });
+    }
+    const successor = successorOf(this.content, task);
+    if (successor !== undefined) successor.turn = ++this.number;
   }
 
   #drop(task: ModelTask, cause: "ended" | "removed" = "ended"): void {

@@ -55,10 +55,10 @@ function compareReads(replica: QueueReplica, model: QueueModel): void {
         ...letters.map(({ origin, losses }) => ({ ...must(origin), losses })),
       ];
       // The order in which groups will take turns is not listed.
-      const isByNumber = state === "dead" || stats.groupConcurrency !== undefined;
-      if (isByNumber) shown.sort((a, b) => a.number - b.number);
+      const hasGroups = expected.some(({ group }) => group !== undefined);
+      if (state === "dead" || hasGroups) shown.sort((a, b) => a.number - b.number);
       const tasks = [...queues.read("queue.peek", { queue, state, count: 1_000 }).tasks];
-      if (stats.groupConcurrency !== undefined) tasks.sort((a, b) => a.task - b.task);
+      if (hasGroups) tasks.sort((a, b) => a.task - b.task);
       assert.equal(
         // The model has no reasons of failures.
         textOf(tasks.map((task) => without(task, "failures"))),
@@ -120,13 +120,18 @@ function readyTimesOf({ content, timestamp }: QueueModel, before: ReadonlyMap<st
 
 function compareHealth({ queues }: QueueReplica, model: QueueModel, times: Map<string, number>) {
   const nowMs = model.timestamp + 1;
-  for (const { name } of model.content.queues) {
+  for (const { name, settings } of model.content.queues) {
     const { oldestWaitMs, retrying } = must(queues.describe([name], nowMs)[0]?.health);
     const readyAtMs = model
       .tasksOf(name, "waiting")
       .map(({ queue, number }) => must(times.get(`${queue} ${number}`)));
     assert.ok(oldestWaitMs <= nowMs - Math.min(nowMs, ...readyAtMs), `the wait in ${name}`);
-    assert.equal(oldestWaitMs > 0, readyAtMs.length > 0);
+    // In a serial group, a task behind a planned one is not ready.
+    const mayBeBlocked =
+      typeof settings.groupConcurrency !== "number" &&
+      model.nextOf(name) === undefined &&
+      model.tasksOf(name, "delayed").some((it) => it.group !== undefined && it.deliveries === 0);
+    if (!mayBeBlocked) assert.equal(oldestWaitMs > 0, readyAtMs.length > 0);
     assert.equal(retrying, model.tasksOf(name, "delayed").filter((it) => it.deliveries > 0).length);
   }
 }
@@ -279,7 +284,7 @@ suite("random queue operations (P3, P4, P5)", () => {
     );
   });
 
-  test("Q99 to Q101: they agree on the turns and the limits of groups with groupConcurrency", async () => {
+  test("Q99 to Q101: they agree on the turns and the limits of groups, as groupConcurrency comes and goes", async () => {
     await forSeedsAsync(1, byRound({ short: 4, long: 200 }), (draws) =>
       checkRandomHistory(draws, { isFair: true, upgradeAfter: 1, roundsCount: 300 }),
     );

@@ -98,7 +98,6 @@ export class WorkerCallers {
     });
   }
 
-  /** The model has no serial groups, so the option is never removed. */
   #fairRequest(): AnyQueueRequest {
     const draws = this.#draws;
     const queue = fair;
@@ -112,6 +111,7 @@ export class WorkerCallers {
     if (draws.oneIn(8))
       return draws.pick([
         ask("queue.alter", { queue, groupConcurrency: 1 + draws.below(3) }),
+        ask("queue.alter", { queue, groupConcurrency: draws.oneIn(4) ? 2 : null }),
         ask("queue.alter", { queue, implementation: "priority", order: "highest" }),
         ask("queue.cancel", { queue, task }),
         ask("queue.move", { queue, task, priority, delayMs: draws.pick([0, 500]) }),

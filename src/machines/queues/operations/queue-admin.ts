@@ -12,7 +12,6 @@ import type { QueueState } from "../queue.ts";
 import {
   type QueueRules,
   defaultRules,
-  haveSameGroupRule,
   keepsDeadLetters,
   rulesLayout,
 } from "../rows/queue-rules.ts";
@@ -129,9 +128,6 @@ export function alterQueue(
   if (!includesPriorities(rules, queue.rules)) return lostPriorities(queue, rules);
   if (keepsDeadLetters(rules))
     return storedRefusal("keptDeadLetters", queue.name, must(rules.deadLetter));
-  const groupsCount = queue.groups?.count ?? 0;
-  if (groupsCount > 0 && !haveSameGroupRule(rules, queue.rules))
-    return storedRefusal("unfinishedGroups", queue.name, groupsCount, queue.rules.groupConcurrency);
   // Below level 3 the outcome is always "changed", and request ids store it.
   if (
     supports(tables.context.level(), "unchangedAlter") &&

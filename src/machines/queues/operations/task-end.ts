@@ -4,7 +4,6 @@ import { present } from "../../../base/present.ts";
 import type { QueueEvent } from "../../../protocol/verbs/requests.ts";
 import type { TaskReply } from "../../../protocol/workflow-history.ts";
 import type { Moment } from "../../machine.ts";
-import { FairGroups } from "../fair-groups.ts";
 import { dead, leased, waiting } from "../rows/delivery-row.ts";
 import { eventDeadline } from "../rows/event-rows.ts";
 import { applyKeepRule } from "./kept-tasks.ts";
@@ -117,17 +116,14 @@ export function announceEnd(
     deliveries.putTurn(next, deliveries.deliveriesAt(delivery), ++moment.number);
 }
 
-/**
- * Whether the turn of a fair group ends with this task. After a restart, a deleted queue no longer
- * knows its kind of groups, so any of its tasks removes the turn.
- */
+/** Whether the row of a group's turn ends with this task. A serial group may still have one. */
 function endsTurn(
-  { deliveries }: QueueTables,
-  { groups, wasDeleted }: QueueState,
+  { deliveries, turns }: QueueTables,
+  { groups }: QueueState,
   number: number,
   task: number,
 ): boolean {
-  if (wasDeleted || !(groups instanceof FairGroups)) return wasDeleted;
+  if (turns.table.count === 0 || groups === undefined) return false;
   return deliveries.stateAt(deliveries.find(number)) !== dead && groups.isOnlyTask(number, task);
 }
 

@@ -1,6 +1,7 @@
 /**
  * The turns of the groups of queues with `groupConcurrency` (`fair-groups.ts`). A group has a row
- * from its first delivery until it has no unfinished task. Rows exist from feature level 5 on.
+ * from its first delivery until it has no unfinished task, even if the queue loses that option
+ * meanwhile. Rows exist from feature level 5 on.
  *
  *     key    f64 number of the queue, name of the group
  *     body   f64 turn, an operation number
@@ -52,7 +53,7 @@ export class TurnRows {
   }
 
   remove(task: number): void {
-    if (this.table.count > 0) this.table.remove(this.#key, 0, this.#writeKey(task));
+    this.table.remove(this.#key, 0, this.#writeKey(task));
   }
 
   #turnAt(row: number): number {
