@@ -136,8 +136,8 @@ export class Node {
     this.#directory = directory;
     this.identity = directory.identity;
     this.build = ownBuild(options);
-    const keepsLevel = options.keepsLevel === true && !directory.isNew;
-    this.minLevel = keepsLevel ? levelOfFormat(this.identity) : this.build.maxLevel;
+    const keptLevel = this.identity.createdAtLevel ?? levelOfFormat(this.identity);
+    this.minLevel = Math.min(options.keepsLevel ? keptLevel : Infinity, this.build.maxLevel);
     this.wal = wal;
     this.inbox = database?.database.inbox;
     this.backups = new Backups({ ...environment, clock }, this, directory.path);

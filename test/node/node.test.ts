@@ -2,9 +2,11 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
+import { maxLevel } from "../../src/base/feature-level.ts";
 import { dataDirectory, NodeSimulation } from "../../simulator/node-simulation.ts";
 import { codeOf, fill, keyOf, openDirectly, set, startNode } from "./node-world.ts";
 import { withLimits } from "../../simulator/cluster/small-limits.ts";
+import { pluck } from "../support/checks.ts";
 import { byRound } from "../support/round.ts";
 import { PlainLogDisk } from "../../src/base/files/plain-log-disk.ts";
 
@@ -226,6 +228,19 @@ suite("the data directory's lock and identity", () => {
     assert.equal(node.identity.name, "another");
     await simulation.clock.drive(node.stop());
     assert.ok(!simulation.files.existsSync(`${dataDirectory}/node.json.new`));
+  });
+
+  test("a node that keeps its feature level has the highest one after a killed first start", async () => {
+    for (let operations = 0, hasStarted = false; !hasStarted; operations++) {
+      const simulation = new NodeSimulation({ seed: 1, partitions: 2, segmentBytes: 65_536 });
+      simulation.files.failAfter(operations);
+      hasStarted = await simulation.open();
+      simulation.files.failAfter(Infinity);
+      await simulation.die("kill");
+      const node = await openDirectly(simulation, { keepsLevel: true, partitions: 2 });
+      assert.deepEqual(pluck(node.partitions, "level"), [maxLevel, maxLevel], `${operations}`);
+      await simulation.clock.drive(node.stop());
+    }
   });
 
   test("a key with a tag and the same key without it are different records", async () => {

@@ -55,6 +55,11 @@ interface IdentityFacts {
    * Set if the cluster was restored from a backup, and so replaces the cluster that was backed up.
    */
   readonly wasRestored?: true | undefined;
+  /**
+   * The feature level of the version that created the data. Its first start may have been killed
+   * before the log had that level. Absent before version 0.8.0, and if the data came from elsewhere.
+   */
+  readonly createdAtLevel?: number | undefined;
 }
 
 /** The complete contents of `node.json`. */
@@ -131,8 +136,9 @@ export async function readOrMakeIdentity(
   if (isConfirmed(files, directory)) return existingIdentity(environment, directory, options);
   const begun = readUnconfirmed(files, directory);
   if (begun === undefined) warnOfUnrelatedFiles(environment, directory);
+  const level = options.maxLevel ?? maxLevel;
   const identity: StoredIdentity = {
-    format: formatOfLevel(options.maxLevel ?? maxLevel),
+    format: formatOfLevel(level),
     clusterId: (begun?.membership ? undefined : begun?.clusterId) ?? randomHex(random, 16),
     clusterName: options.clusterName ?? identityDefaults.clusterName,
     nodeId: begun?.nodeId ?? randomSafeInteger(random),
@@ -140,7 +146,7 @@ export async function readOrMakeIdentity(
     partitions: options.partitions ?? identityDefaults.partitions,
     ...firstReplicationFactor(options.replicationFactor),
     ...acceptPlacement({}, { chosen: undefined, option: options.placement }),
-    ...joined,
+    ...(joined ?? { createdAtLevel: level }),
   };
   // Replace the file atomically, because a log that depends on it may already exist.
   await writeIdentity(files, `${directory}/node.json.new`, identity);
@@ -251,7 +257,7 @@ export async function confirmIdentity(
   // Sync even if the file existed: an earlier start may have been killed before syncing the rename.
   await files.syncDirectory(directory);
   const { clusterId, clusterName, nodeId, name, partitions } = stored;
-  const { source, expected, wasRestored } = stored;
+  const { source, expected, wasRestored, createdAtLevel } = stored;
   const replicationFactor = new ReplicationFactor(stored, write);
   return {
     get format() {
@@ -266,6 +272,7 @@ export async function confirmIdentity(
     partitions,
     expected,
     wasRestored,
+    createdAtLevel,
     replicationFactor,
     get placement() {
       return current.placement;
