@@ -69,7 +69,7 @@ interface ServeArguments {
   readonly version: string;
 }
 
-interface ServingNode {
+export interface ServingNode {
   readonly node: Node;
   readonly clock: Clock;
   readonly port: ClientPort;
@@ -375,7 +375,7 @@ function warnOfExposure(
 }
 
 /** Stops accepting requests, completes those in flight, and makes their writes durable. */
-async function stopGracefully(
+export async function stopGracefully(
   running: ServingNode,
   logger: Logger,
   { waitFor, remainingMs }: StopProgress,
