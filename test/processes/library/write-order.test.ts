@@ -60,16 +60,10 @@ async function restart(server: ServerProcess, count: number, progress: () => Pro
 }
 
 /** A patch without an id may reject: its lost response cannot be retried. */
-async function check(
-  writes: NumberedWrites,
-  t: { diagnostic(text: string): void },
-  alsoAllowed?: string,
-) {
+async function check(writes: NumberedWrites, t: { diagnostic(text: string): void }) {
   await writes.assertOrdered();
   assert.deepEqual(
-    writes.rejections.filter(
-      (rejection) => rejection !== "patch: UNKNOWNOUTCOME" && rejection !== alsoAllowed,
-    ),
+    writes.rejections.filter((rejection) => rejection !== "patch: UNKNOWNOUTCOME"),
     [],
   );
   t.diagnostic(`${writes.callsCount} calls, ${writes.rejections.length} with an unknown outcome`);
@@ -134,26 +128,28 @@ suite("P11: nothing is lost, doubled or out of order", { skip: notBuilt }, () =>
   test("through a stop of each member of a cluster", async (t) => {
     await using cluster = await ProcessCluster.start();
     await using db = await connect(cluster.node(0).address);
-    let wasStarved = false;
+    // A client has `stopLingerMs` to move. If it misses that, no other member can resend its change.
+    const lost = "patch with an id: UNKNOWNOUTCOME after a failover";
     const writes = await new NumberedWrites(db).prepare();
     await underLoad(
       seedOfRound(t),
       (draw) => writes.call(draw),
       async (progress) => {
         for (const node of cluster.nodes) {
+          const earlier = writes.rejections.splice(0);
           const startMs = performance.now();
           await node.end("SIGTERM");
-          wasStarved ||= performance.now() - startMs > 2 * limits.stopLingerMs;
+          const wasStarved = performance.now() - startMs > 2 * limits.stopLingerMs;
           await node.start();
           await progress();
           await cluster.whole();
+          const own = writes.rejections.splice(0).filter((each) => !wasStarved || each !== lost);
+          writes.rejections.push(...earlier, ...own);
         }
       },
     );
     await eventually(async () => (await db.document("list").status()).agreement === "converged");
-    // A client has `stopLingerMs` to move. If it misses that, no other member can resend its change.
-    const lost = "patch with an id: UNKNOWNOUTCOME after a failover";
-    await check(writes, t, wasStarved ? lost : undefined);
+    await check(writes, t);
   });
 
   test("through a crash of PostgreSQL", { skip: noPostgres }, async (t) => {
