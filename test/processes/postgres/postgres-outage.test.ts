@@ -19,7 +19,8 @@ const briefLimits = { reclaimGraceMs: 5_000 };
 /** Long enough for a client to leave a silent connection, and to fail in its reclaim. */
 const outageMs = 2 * limits.clientSilenceMs + briefLimits.reclaimGraceMs + 1_000;
 
-async function workThroughOutage(way: Way): Promise<void> {
+/** With `reopens`, the ports are closed and opened again during the outage, which ends all streams. */
+async function workThroughOutage(way: Way, { reopens = false } = {}): Promise<void> {
   await using server = await PostgresServer.create();
   using folder = new TemporaryDirectory();
   const { host } = new URL(server.url);
@@ -28,10 +29,9 @@ async function workThroughOutage(way: Way): Promise<void> {
   const options = { timeout: "5s" } as const;
   const log = { log: server.url.replace(host, proxy.address), partitions: 1 };
   await using own = await open(folder.path, { ...options, ...log, logger: silentLogger });
-  const { url, clientAddress = "" } = await own.listen({
-    port: await freePort(),
-    clientPort: await freePort(),
-  });
+  const ports = { port: await freePort(), clientPort: await freePort() };
+  const listening = await own.listen(ports);
+  const { url, clientAddress = "" } = listening;
   await using db =
     way === "in process"
       ? own
@@ -50,8 +50,10 @@ async function workThroughOutage(way: Way): Promise<void> {
   await sleep(100);
   await server.kill();
   proxy.hangs = false;
+  const outage = sleep(outageMs);
+  if (reopens) await listening.close().then(() => own.listen(ports));
   inOutage.open();
-  await sleep(outageMs);
+  await outage;
   await server.start();
   await until(() =>
     db
@@ -68,9 +70,10 @@ async function workThroughOutage(way: Way): Promise<void> {
 }
 
 suite("P4: an outage of PostgreSQL", { skip: noPostgres, concurrency: true }, () => {
-  test("work that ends during it or after it runs once, in the process, over RESP and over HTTP", () =>
+  test("work that ends during it or after it runs once, in the process, over RESP and over HTTP, also if its stream ends", () =>
     withLimits(briefLimits, async () => {
-      await Promise.all(ways.map(workThroughOutage));
+      const reclaimed = workThroughOutage("over HTTP", { reopens: true });
+      await Promise.all([...ways.map((way) => workThroughOutage(way)), reclaimed]);
     }));
 
   test("an instance that alone is cut off aborts its work when the lease or silence ends", async () => {
