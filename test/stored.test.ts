@@ -119,6 +119,44 @@ async function continueLevel4(db: Truba, part: string): Promise<void> {
   assert.equal((await timed.pop())?.name, "skip");
 }
 
+/** Continues the tasks of scripts/release/sample/level-5.ts. */
+async function continueLevel5(db: Truba, part: string): Promise<void> {
+  const popped = async (name: string) =>
+    (await db.queue(`${part}-${name}`).popMany(9)).map((task) => task.text());
+  assert.deepEqual(await popped("fair"), ["c1", "b2", "a2", "b3", "a3"]);
+  assert.deepEqual(await popped("serial-again"), ["a1"]);
+
+  const updated = db.queue(`${part}-updated`);
+  assert.equal(await updated.retry(), 1);
+  const task = must(await updated.pop());
+  assert.match(`${task.metadata} ${task.text()}`, /^new metadata new payload/);
+
+  const forgiven = must(await db.queue(`${part}-forgiven`).pop());
+  assert.equal(forgiven.deliveries, 2);
+  assert.deepEqual(await popped("purged"), []);
+
+  const kept = db.queue(`${part}-kept`);
+  for (const state of ["done", "dead"] as const) {
+    const keys = async () => pluck(await kept.peek({ state }), "key").join();
+    await eventually(async () => (await keys()) === `${state} for years`);
+  }
+
+  const { schedules } = db.queue(`${part}-aligned`);
+  await schedules.resume("hourly");
+  await eventually(async () => ((await schedules.get("hourly")).nextAtMs || 1) % 3_600_000 === 0);
+}
+
+/** The stored writes of scripts/release/sample/level-5.ts are numbered from 1 to 4. */
+async function expectWriteOrder(node: TestNode, part: string): Promise<void> {
+  using client = await Client.connect(portOf(node));
+  const pushAfter = async (earlier: number) => {
+    const id = `~${part.padEnd(16, "-")}~6~5 ${earlier}`;
+    return textOf(await client.call("QUEUE.PUSH", `${part}-ordered`, "next", "REQUEST", id));
+  };
+  assert.match(await pushAfter(5), /^-OUTOFORDER/);
+  assert.match(await pushAfter(4), /task \d+/);
+}
+
 async function continueInbox(db: Truba, { database }: Opened): Promise<void> {
   await db.queue("inbox-missing").create();
   await must(database).until("SELECT count(*) FROM stored.inbox", "0");
@@ -164,6 +202,7 @@ async function continueWork(sample: Sample, opened: Opened): Promise<void> {
   await using db = await clientOf(opened.node);
   await continueWrites(db);
   for (const part of sample.level >= 4 ? ["first", "second"] : []) await continueLevel4(db, part);
+  for (const part of sample.level >= 5 ? ["first", "second"] : []) await continueLevel5(db, part);
   if (sample.hasInbox) await continueInbox(db, opened);
   await continueRuns(db, sample);
 }
@@ -202,6 +241,8 @@ for (const sample of samples()) {
       withStored(sample, { laterMs: limits.onceWindowMs / 2 }, async ({ node }) => {
         await expectSaid(node, repeats);
         await expectSaid(node, reads);
+        for (const part of level >= 5 ? ["first", "second"] : [])
+          await expectWriteOrder(node, part);
       }));
 
     // A standalone node raises its level at the start, so it never works at the stored one.

@@ -37,6 +37,7 @@ import { inboxDrained, kindOf, shapes } from "../../test/support/stored/stored-s
 import { writeInbox } from "./sample/inbox.ts";
 import { writeLevel3 } from "./sample/level-3.ts";
 import { offloadRuns, writeLevel4 } from "./sample/level-4.ts";
+import { writeLevel5 } from "./sample/level-5.ts";
 import { readRuns, writeRuns } from "./sample/runs.ts";
 import { Writer, kinds, readBack } from "./sample/writer.ts";
 
@@ -118,6 +119,7 @@ const writePart = async (part: string): Promise<void> => {
   await writeRuns(release, part);
   if (level < 4) return;
   await writeLevel4(writer, part);
+  if (level >= 5) await writeLevel5(writer, part);
   await offloadRuns(release, keys);
 };
 // The first half is read from a checkpoint, and the second from the log.

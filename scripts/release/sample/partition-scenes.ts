@@ -108,6 +108,35 @@ export const partitionScenes: Readonly<Record<string, Scene>> = {
     for (const id of ["reused", "~stored-sample-16~1~0", uuid, uuid.replace("0190", "0290")])
       log.apply(push, id);
   },
+  "ordered request ids"(log) {
+    const push = log.operation("queue.push", { queue, payload: large });
+    const group = { group: [record("k").set(small), push] };
+    const missing = log.operation("queue.push", { queue: "missing", payload: small });
+    for (const [operation, id, expected] of [
+      [push, "2~1 1", "OUTOFORDER"],
+      [push, "1~0 0", "pushed"],
+      [push, "3~2 1,2", "OUTOFORDER"],
+      [missing, "2~1 1", "NOQUEUE"],
+      [group, "3~2 1,2", "group"],
+      [group, "3~2 0", "group"],
+      // The program's own id is repeated by the same write, and then by a later one.
+      [push, "4~3 3 own", "pushed"],
+      [push, "4~3 3 own", "pushed"],
+      [push, "5~4 4 own", "pushed"],
+      [push, "5~4 4 own", "pushed"],
+      [push, "6~5 5", "pushed"],
+      [push, "8~1 7", "OUTOFORDER"],
+    ] as const) {
+      const outcome = log.apply(operation, `~stored-sample-16~${id}`);
+      assert.equal(outcome.kind === "error" ? outcome.code : outcome.kind, expected, id);
+    }
+    log.apply(push, "own");
+    assert.equal(log.stack.queues.read("queue.count", { queue }).waiting, 4);
+    log.apply(push, `~stored-sample-16~8~1 6 ${uuid}`);
+    // These raise the client's floor above request 7, which it has abandoned.
+    for (let number = 9; number < 30; number++) log.apply(group, `~stored-sample-16~${number}~0 0`);
+    assert.equal(log.apply(push, "~stored-sample-16~30~0 7").kind, "pushed");
+  },
   "roster and digests"(log) {
     for (const version of [2, 1, 3]) log.apply(rosterOperation({ version }));
     for (let round = 0; round < 2; round++) {
@@ -156,6 +185,24 @@ export const partitionScenes: Readonly<Record<string, Scene>> = {
     log.call("queue.extend", { queue, leases: [{ task, lease }], begin: true });
     log.call("session.touch", { ...session, epoch, begin: true });
     log.apply(disconnected(owner));
+  },
+  "a second loss, which is forgiven from level 5 on"(log) {
+    log.needLevel(4);
+    const { owner } = log;
+    log.call("queue.alter", { queue, maxDeliveries: 2 });
+    log.call("session.createkind", { kind: "twice", maxRepeats: 1 });
+    log.call("queue.push", { queue, payload: small });
+    log.call("session.new", { kind: "twice" });
+    log.call("queue.pop", { queue });
+    for (const isFirstRepeat of [true, false]) {
+      log.apply(disconnected(owner));
+      const popped = log.apply(popOperation({ queue, isolates: true }, owner));
+      const taken = log.apply(takeOperation({ kinds: ["twice"] }, { owner, isolates: true }));
+      assert.ok(popped.kind === "tasks" && taken.kind === "sessions");
+      const alone = isFirstRepeat && log.level >= 5 ? undefined : true;
+      for (const work of [must(popped.tasks[0]), must(taken.sessions[0])])
+        assert.deepEqual([work.provisional, work.alone], [true, alone]);
+    }
   },
   "a lease that outlasts its owner"(log) {
     log.needLevel(4);
@@ -232,6 +279,16 @@ export const partitionScenes: Readonly<Record<string, Scene>> = {
     for (const change of [{}, {}, { maxLosses: 3 }, { restart: true }])
       log.call("schedule.create", { ...name, ...timing, overlap: "coalesce", ...change });
     log.refuse("EXISTS", "schedule.run", name);
+  },
+  "aligned intervals"(log) {
+    const name = { schedule: "s", queue };
+    log.pass(1_234);
+    for (const aligned of [true, true, false, true])
+      fire(log, { ...name, everyMs: hourMs, aligned, catchUp: "all" });
+    assert.equal(
+      must(log.stack.schedules.table.get(keyOf(checkedName(name)))).nextAtMs % hourMs,
+      0,
+    );
   },
   overlaps(log) {
     log.needLevel(4);

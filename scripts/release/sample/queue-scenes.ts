@@ -1,14 +1,17 @@
 /** The scenes of queues. */
+import assert from "node:assert/strict";
 import { must } from "../../../src/base/assert.ts";
 import { limits } from "../../../src/base/limits.ts";
 import { fullPressure, pressureOperation } from "../../../src/machines/pressure.ts";
 import {
   popOperation,
   purgeOperation,
+  retryOperation,
   reviveFoundOperation,
   reviveOperation,
 } from "../../../src/machines/queues/queue-operation.ts";
-import { disconnected } from "../../../src/partition/own-operations.ts";
+import { closed, disconnected } from "../../../src/partition/own-operations.ts";
+import type { QueueStats } from "../../../src/protocol/results/queue-results.ts";
 import type { RequestOf } from "../../../src/protocol/verbs/requests.ts";
 import { type Scene, type SceneLog, hourMs, large, small, traceparent } from "./scene-log.ts";
 
@@ -29,6 +32,10 @@ function pushDead(log: SceneLog, options: Partial<RequestOf<"queue.push">> = {})
   const task = push(log, options);
   log.call("queue.nack", { ...pop(log, { count: 9 }), dead: true, reason: "broken" });
   return task;
+}
+
+function expectCounts(log: SceneLog, expected: Partial<QueueStats>): void {
+  assert.partialDeepStrictEqual(log.stack.queues.read("queue.stats", { queue }), expected);
 }
 
 function revive(log: SceneLog): void {
@@ -352,6 +359,128 @@ export const queueScenes: Readonly<Record<string, Scene>> = {
       log.call("queue.cancel", { queue, key: "k1", state });
       log.call("queue.purge", { queue, state });
     }
+  },
+  "a purge, and then the loss of a holder"(log) {
+    log.needLevel(4);
+    log.call("queue.alter", { queue, keepMs: hourMs });
+    const ends = [disconnected, closed].map((end) => () => log.apply(end(log.owner)));
+    for (const end of [...ends, () => log.pass(60_000)]) {
+      push(log, { dedup: "d", dedupForMs: hourMs });
+      pop(log);
+      log.call("queue.purge", { queue });
+      end();
+      expectCounts(log, { waiting: log.level >= 5 ? 0 : 1, leased: 0 });
+    }
+  },
+  "all retries at once"(log) {
+    log.needLevel(5);
+    const tasks = [{}, { group: "g" }, {}, {}].map((options) => push(log, options));
+    log.call("queue.nack", { ...pop(log, { count: 9 }), delayMs: hourMs });
+    push(log, { delayMs: hourMs });
+    log.once(retryOperation({ queue }, must(tasks[2]), must(tasks[0])));
+    expectCounts(log, { waiting: 2, delayed: 3 });
+    log.call("queue.retry", { queue });
+    expectCounts(log, { waiting: 4, delayed: 1 });
+    log.refuse("NOQUEUE", "queue.retry", { queue: "missing" });
+  },
+  "updates of leased tasks"(log) {
+    log.needLevel(5);
+    log.call("queue.alter", { queue, maxPayloadBytes: large.length, deadLetter: "{q}.dead" });
+    const options = { name: "mail", key: "k", group: "g", traceparent, ...keptProfile };
+    for (const each of [{}, options]) {
+      push(log, each);
+      const held = pop(log);
+      const lease = { queue, ...must(held.leases[0]) };
+      for (const change of [
+        { payload: small },
+        { metadata: "é" },
+        { payload: large, metadata: "m" },
+      ])
+        log.call("queue.update", { ...lease, ...change });
+      log.refuse("PAYLOADTOOLARGE", "queue.update", { ...lease, payload: Buffer.alloc(99) });
+      log.call("queue.nack", { ...held, dead: true });
+      log.refuse("LEASELOST", "queue.update", { ...lease, payload: small });
+    }
+    const letter = pop(log, { queue: "{q}.dead" });
+    log.call("queue.update", { queue: letter.queue, ...must(letter.leases[0]), payload: small });
+    log.call("queue.nack", letter);
+    log.call("queue.revive", { queue });
+    pop(log, { count: 9 });
+  },
+  "a batch of pushes to several groups"(log) {
+    log.needLevel(5);
+    log.call("queue.alter", { queue, maxSize: 3, maxPayloadBytes: small.length });
+    const payloads = [small, large, small, small, small];
+    log.call("queue.pushbatch", { queue, payloads, groups: "a\nskipped\né\na\nrefused" });
+    expectCounts(log, { waiting: 3, groups: 2 });
+    log.call("queue.ack", pop(log, { count: 9 }));
+  },
+  "groups with a concurrency"(log) {
+    log.call("queue.create", { queue: "fair", implementation: "priority", groupConcurrency: 2 });
+    const fair = { queue: "fair", count: 9 };
+    for (const group of "aaaabbé") push(log, { queue: "fair", group });
+    for (const options of [{}, { group: "b", priority: -1 }, { group: "a", delayMs: 900 }])
+      push(log, { queue: "fair", ...options });
+    const { leases } = pop(log, fair);
+    assert.equal(leases.length, 6);
+    const settled = (from: number, to: number) => ({
+      queue: "fair",
+      leases: leases.slice(from, to),
+    });
+    log.call("queue.nack", { ...settled(0, 1), delayMs: 900 });
+    log.call("queue.nack", { ...settled(1, 2), dead: true });
+    log.call("queue.ack", settled(2, 5));
+    for (const groupConcurrency of [1, 3]) {
+      log.call("queue.alter", { queue: "fair", groupConcurrency });
+      pop(log, fair);
+    }
+    log.pass(1_000);
+    log.call("queue.revive", { queue: "fair" });
+    pop(log, fair);
+    log.call("queue.delete", { queue: "fair" });
+  },
+  "a busy queue gains and loses its group concurrency"(log) {
+    log.needLevel(5);
+    for (const group of "aaaaabbbc") push(log, { group });
+    log.call("queue.ack", pop(log));
+    log.call("queue.nack", { ...pop(log), delayMs: hourMs });
+    const alter = log.operation("queue.alter", { queue, groupConcurrency: 3 });
+    const refused = log.operation("queue.pop", { queue: "missing" });
+    log.apply({ group: [alter, log.operation("queue.pop", { queue, count: 9 }), refused] });
+    log.once(alter);
+    const { leases } = pop(log, { count: 9 });
+    assert.equal(leases.length, 6);
+    log.call("queue.alter", { queue, groupConcurrency: null });
+    for (const lease of leases.toReversed()) {
+      log.call("queue.ack", { queue, leases: [lease] });
+      pop(log, { count: 9 });
+    }
+    expectCounts(log, { waiting: 0, delayed: 1, leased: 1 });
+    log.call("queue.purge", { queue });
+  },
+  "a task's own keep time, which removes it from level 5 on"(log) {
+    log.needLevel(4);
+    log.call("queue.alter", { queue, maxDeliveries: 1, onDead: true });
+    const timed = { keepDoneForMs: 5_000, keepDeadForMs: 5_000 };
+    const counted = { keepDoneCount: 1, keepDeadCount: 1 };
+    const end = (verb: "queue.ack" | "queue.nack", options: Partial<RequestOf<"queue.push">>) => {
+      push(log, options);
+      const held = pop(log);
+      if (held.leases.length > 0) log.call(verb, held);
+    };
+    for (const verb of ["queue.ack", "queue.nack"] as const) {
+      for (const rules of [timed, counted, counted]) end(verb, rules);
+      end(verb, { ...timed, key: verb });
+      // This push comes before the timer.
+      log.nowMs += 5_000;
+      end(verb, { ...timed, key: verb });
+      log.pass(1_000);
+      log.pass(6_000);
+    }
+    if (log.level >= 5) expectCounts(log, { done: 1, dead: 1 });
+    for (const verb of ["queue.ack", "queue.nack"] as const) end(verb, timed);
+    log.nowMs += 6_000;
+    log.call("queue.delete", { queue });
   },
   bundles(log) {
     log.needLevel(3);

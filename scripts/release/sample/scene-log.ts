@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import type { ErrorCode } from "../../../src/base/errors.ts";
 import { levelOperation } from "../../../src/machines/members/level.ts";
+import { levelOfId } from "../../../src/machines/once/request-id.ts";
 import {
   type Operation,
   OperationWriter,
@@ -101,6 +102,7 @@ export class SceneLog {
     const operation = Object.assign(given, { slot: 0 });
     for (const each of "group" in operation ? operation.group : [operation])
       this.needLevel(levelOfOperation(each));
+    if (requestId !== undefined) this.needLevel(levelOfId(Buffer.from(requestId)));
     return this.#append(operation, { writer: 1, sequence: ++this.#sequence }, requestId);
   }
 

@@ -65,15 +65,27 @@ export class Writer {
       formatUuid(makeUuidV7(Date.now(), this.#random)),
       `order-${number}`,
       `~stored-sample-16~${number}~${number - 1}`,
-    ]) {
-      const [first = [], ...rest] = commands(this.repeats.length);
-      const send =
-        rest.length === 0
-          ? [[...first, "REQUEST", id]]
-          : [["MULTI"], ["REQUEST", id], first, ...rest, ["EXEC"]];
-      const replies = await Promise.all(this.#client.pipeline(send));
-      this.repeats.push({ send, answer: textOf(replies.at(-1) ?? null) });
-    }
+    ])
+      await this.withId(id, commands(this.repeats.length));
+  }
+
+  /** Sends a write or a group with this request id, and records it with its response. */
+  async withId(id: string, [first = [], ...rest]: readonly (readonly string[])[]): Promise<void> {
+    const send =
+      rest.length === 0
+        ? [[...first, "REQUEST", id]]
+        : [["MULTI"], ["REQUEST", id], first, ...rest, ["EXEC"]];
+    const replies = await Promise.all(this.#client.pipeline(send));
+    this.repeats.push({ send, answer: textOf(replies.at(-1) ?? null) });
+  }
+
+  /** Opens a stream of events, which holds its work until the node is killed. */
+  async subscribe(path: string): Promise<void> {
+    const stream = await fetch(`${this.#http}${path}`, {
+      headers: { accept: "text/event-stream" },
+    });
+    assert.ok(stream.ok, `${path}: ${stream.status}`);
+    stream.text().catch(() => {});
   }
 
   async post(path: string, method: string, type: string, body: unknown): Promise<void> {
