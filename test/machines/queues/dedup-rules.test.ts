@@ -7,6 +7,7 @@ import { type QueueWorld, fail, newWorld } from "./queue-world.ts";
 const queue = "jobs";
 const untilEnd = { queue, dedup: "d", dedupUntilEnd: true };
 const timed = { queue, dedup: "d", dedupForMs: 1_000 };
+const owner = { node: 1, incarnation: 1, connection: 1 };
 
 function upgradedWorld(settings: Parameters<typeof newWorld>[0] = {}): QueueWorld {
   const world = newWorld({ maxDeliveries: 1, dedupMs: 0, ...settings });
@@ -27,6 +28,15 @@ suite("dedup rules", () => {
       [false, (world, task) => world.do("queue.move", { queue, task, to: "{jobs}.2" })],
       [true, (world, task) => world.do("queue.cancel", { queue, task })],
       [true, (world) => world.do("queue.purge", { queue })],
+      [
+        true,
+        (world) => {
+          world.do("queue.alter", { queue, maxDeliveries: 2 });
+          world.pop(queue, 1, owner);
+          world.do("queue.purge", { queue });
+          world.step({ verb: "disconnected", owner });
+        },
+      ],
       [true, (world) => world.do("queue.delete", { queue })],
     ];
     for (const [isRemoval, end] of ends)
