@@ -80,6 +80,7 @@ async function forgivenLoss(writer: Writer, queue: string): Promise<void> {
   await untilCount(writer, queue, "waiting", 1);
   await writer.subscribe(`/v1/queues/${queue}/tasks?credit=1&isolates=true&leaseMs=43200000`);
   await untilCount(writer, queue, "leased", 1);
+  writer.reads.push(["QUEUE.PEEK", queue]);
 }
 
 /** Leaves a task that was leased at a purge. The kill loses it, so it must be dropped. */
