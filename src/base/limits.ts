@@ -1019,6 +1019,8 @@ export const limits = {
   checkpointSegmentsCount: 2,
   /** Checkpoints are deferred up to this many segments while the same rows keep being rewritten. */
   checkpointSegmentsMaxCount: 8,
+  /** This many entries since the last checkpoints start the next, however small they are. */
+  checkpointEntriesCount: 10_000,
   /** A new segment is not filled with zeros if the last one's batches averaged this size. */
   walSparseBatchBytes: 65_536,
   /** A run's event is slow to replay, so it counts as this much log towards the next checkpoint. */

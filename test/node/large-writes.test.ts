@@ -1,6 +1,7 @@
 /** The cost of large values and sustained writes: buffers, checkpoint rounds and new segments. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
+import { withLimits } from "../../simulator/cluster/small-limits.ts";
 import type { NodeSimulation } from "../../simulator/node-simulation.ts";
 import { must } from "../../src/base/assert.ts";
 import { limits } from "../../src/base/limits.ts";
@@ -70,6 +71,22 @@ suite("large writes", () => {
     }
     // Each round frees one of the eleven segments.
     assert.equal(simulation.node.checkpoints.completed, 10);
+  });
+
+  test("many small entries of all partitions start one round, although the log is short", async () => {
+    await using simulation = await startNode({ partitions: 2, segmentBytes });
+    await withLimits({ checkpointEntriesCount: 100 }, async () => {
+      const rounds = [];
+      for (let batch = 0; batch < 3; batch++) {
+        for (let at = 0; at < 60; at++) {
+          simulation.issue(at % 2, set(at));
+          await simulation.clock.advanceSettled(1);
+        }
+        await simulation.clock.advanceSettled(3_000);
+        rounds.push(simulation.node.checkpoints.completed);
+      }
+      assert.deepEqual(rounds, [0, 1, 1]);
+    });
   });
 
   test("overwritten rows are checkpointed later, and written once without a merge", async () => {

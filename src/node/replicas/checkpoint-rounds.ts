@@ -10,9 +10,9 @@
  * A long log alone is no reason for a round, because it may be retained for another member. A round
  * must either free the oldest segment, or follow as many new segments as make a round due.
  *
- * The events of runs are tiny, and slow to replay for their size. So their number starts a round
- * too, which keeps a restart short. So does damage to a segment or a checkpoint, which would prevent
- * the next start although the state in memory is whole.
+ * The events of runs, and the entries of a light load, are tiny and slow to replay for their size.
+ * So their number starts a round too, which keeps a restart or a takeover short. So does damage to a
+ * segment or a checkpoint, which would prevent the next start although the state in memory is whole.
  */
 import { must } from "../../base/assert.ts";
 import { type Clock, nextTurn } from "../../base/time/clock.ts";
@@ -91,10 +91,15 @@ export class CheckpointRounds {
   tick(): void {
     const { partitions, raftGroups } = this.#replicas;
     // Only the partitions that use this log count.
-    const bytes = partitions
-      .filter(({ id }) => raftGroups[id] !== undefined)
-      .reduce((sum, { checkpointer }) => sum + checkpointer.eventBytes, 0);
-    if (bytes >= this.#wal.segmentBytes || this.hasDamagedCheckpoint) void this.run();
+    let [bytes, entriesCount] = [0, 0];
+    for (const { id, position, checkpointer } of partitions) {
+      if (raftGroups[id] === undefined) continue;
+      bytes += checkpointer.eventBytes;
+      entriesCount += position - checkpointer.position;
+    }
+    const isSlowToReplay =
+      bytes >= this.#wal.segmentBytes || entriesCount >= limits.checkpointEntriesCount;
+    if (isSlowToReplay || this.hasDamagedCheckpoint) void this.run();
   }
 
   get hasDamagedCheckpoint(): boolean {
