@@ -281,13 +281,13 @@ suite("P11: other writes are not held up", () => {
     const queue = db.queue("default", { schema });
     await queue.push(0);
     const refusal = { outcome: errorOutcome("OVERLOADED", "for now"), admits: 1 as const };
-    for (const partition of node.node.partitions) partition.setRefusal(refusal);
+    for (const partition of node.host.partitions) partition.setRefusal(refusal);
     const pushes = upTo(3).map((number) => queue.push(number, { key: `${number}` }));
     const task = must(await queue.pop());
     await task.extend("1m");
     await task.ack();
     assert.equal((await queue.count()).waiting, 0);
-    for (const partition of node.node.partitions) partition.setRefusal(undefined);
+    for (const partition of node.host.partitions) partition.setRefusal(undefined);
     await Promise.all(pushes);
     assert.deepEqual(pluck(await queue.peek(), "value"), [1, 2, 3]);
   });
