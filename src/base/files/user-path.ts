@@ -113,7 +113,7 @@ function problemOf(text: string, platform: NodeJS.Platform): string | undefined 
   if (/^[a-z][a-z\d+.-]+:\/\//i.test(text)) return "is a URL, but not a file: URL";
   if (text.startsWith("-"))
     return 'begins with "-" like an option; write "./-…" if that is intended';
-  if (/[,;]$| #( |$)/.test(text)) return "ends with a comma, a semicolon or a comment";
+  if (/[,;]$|\s#(\s|$)/.test(text)) return "ends with a comma, a semicolon or a comment";
   if (/(^|[\\/])(undefined|null|NaN|\[object \w+\])([\\/]|$)/.test(text))
     return "appears to be built from a value that is unset or is not a string";
   if (

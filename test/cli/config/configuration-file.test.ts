@@ -22,6 +22,7 @@ suite("the configuration file", () => {
     ["as indentation", "sessions:\n\u00a0\u00a0job:", "2: has a no-break space"],
     ["on an empty line", "name: a\n\u202f\npartitions: 2", "2: has a no-break space (U+202F)"],
     ["before a comment", "name: a\u00a0# first", "1: has a no-break space"],
+    ["between a path and a comment", "data: ./a\u00a0# first", "1: has a no-break space"],
     ["of another script", "name: a\npartitions:\u30002", "2: has a special space (U+3000)"],
     ["that is a tab", "sessions:\n\tjob:\n\t\tnumber: 1", "2: is indented with a tab"],
   ] as const)
@@ -34,6 +35,10 @@ suite("the configuration file", () => {
     const file = "partitions:\t2\u00a0\n\t\n# a\u00a0comment\ndata: my\u00a0data\n";
     assert.deepEqual(problems({ file }), []);
     assert.equal(problems({ file: "# a\u00a0b\ndata: my\u00a0data\npartitions: 0" }).length, 1);
+  });
+
+  test("a no-break space before or after a path is not part of it", () => {
+    assert.equal(load({ file: "data: \u00a0./a\u00a0" }).values?.data, "./a");
   });
 
   for (const [title, file, expected] of [
