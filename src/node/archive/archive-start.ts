@@ -116,8 +116,10 @@ class EmptyStart {
     });
     await this.#chain.read(0).finally(() => slow.cancel());
     if (!settings.singleWriter) await this.#chain.probe();
+    let wasClosed = false;
     for (let isAlive = false; ; isAlive = true) {
       await this.#untilFree(endMs, isAlive);
+      wasClosed = this.#chain.last?.kind === "closed";
       if (await this.#maybeClaim()) break;
       await this.#chain.read(0);
     }
@@ -130,7 +132,7 @@ class EmptyStart {
     }
     settings.onWaiting?.();
     try {
-      await restoreAtStart(this.#environment, { store: settings.store, directory });
+      await restoreAtStart(this.#environment, { store: settings.store, directory, wasClosed });
     } catch (error) {
       await this.stopAlive();
       throw error;

@@ -278,6 +278,12 @@ export function incompleteText(damagedValues: number): string {
   return `the backup is incomplete: it lacks ${values} no intact copy`;
 }
 
+/** They follow a sentence with the time of the restored data. The last one has no full stop. */
+export const repeatsLines = [
+  "Tasks and steps that finished after that time will run again.",
+  "A run or child run that began after it gets new idempotency keys, so check its effects",
+] as const;
+
 export function damageWarnings({ damagedValues }: { damagedValues: number }): string[] {
   const text = `damaged values without an intact copy: ${damagedValues}; reading their items fails with DATADAMAGED, also after a restore`;
   return damagedValues === 0 ? [] : [text];

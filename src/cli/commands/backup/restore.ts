@@ -19,7 +19,11 @@ import { scratchName } from "../../../node/archive/reading/scratch-space.ts";
 import { spoolName } from "../../../node/backup/inbox-pages.ts";
 import { type Restored, restoreBackup } from "../../../node/backup/restore.ts";
 import { refusedPushesName } from "../../../node/backup/restored-inbox.ts";
-import { damageWarnings, incompleteText } from "../../../node/backup/backup-reader.ts";
+import {
+  damageWarnings,
+  incompleteText,
+  repeatsLines,
+} from "../../../node/backup/backup-reader.ts";
 import { lackingLines } from "../../../node/backup/lacking-items.ts";
 import { unpackBackup } from "../../../node/backup/unpacking.ts";
 import { partitionDirectory } from "../../../node/replicas/partition-directory.ts";
@@ -68,10 +72,6 @@ const restoredNames = [
 ];
 /** Ignored when checking for emptiness: lost+found, and leftovers of a failed start or restore. */
 const ignoredNames = ["lost+found", "node.json.tmp", ...claimNames];
-
-const repeatsText = `Tasks and steps that finished after that time will run again.
-A run or child run that began after it gets new idempotency keys, so check its effects before you start its workers.
-`;
 
 export async function runVerify(file: string, flags: VerifyFlags): Promise<void> {
   if (isArchive(file, flags)) return runVerifyArchive(file, flags);
@@ -153,7 +153,7 @@ export async function runRestore(file: string, flags: RestoreFlags): Promise<voi
     const timed = summary.isTimed
       ? `A cluster archives only timed backups, so the data is from ${timeText(summary.createdAtMs)}.\n`
       : "";
-    return `restored ${summaryText({ ...summary, documents })}${split}\n${timed}${share}${repeatsText}`;
+    return `restored ${summaryText({ ...summary, documents })}${split}\n${timed}${share}${repeatsLines.join("\n")} before you start its workers.\n`;
   });
   const log = postgres === undefined ? "" : ` --log ${postgres.address.text}`;
   const schema = postgres === undefined ? "" : ` --log-schema ${postgres.schema}`;

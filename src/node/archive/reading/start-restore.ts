@@ -6,7 +6,7 @@ import { removeTree } from "../../../base/files/remove-tree.ts";
 import type { ObjectStore } from "../../../base/objects/object-store.ts";
 import { shellWord } from "../../../base/shell-word.ts";
 import { nameOfDirectory } from "../../../documents/document-name.ts";
-import { damageWarnings } from "../../backup/backup-reader.ts";
+import { damageWarnings, repeatsLines } from "../../backup/backup-reader.ts";
 import { spoolName } from "../../backup/inbox-pages.ts";
 import { lackingLines } from "../../backup/lacking-items.ts";
 import { isConfirmed, restoringName } from "../../identity/identity.ts";
@@ -17,10 +17,17 @@ import { markUnfinished, scratchName } from "./scratch-space.ts";
 
 const progressEveryMs = 5_000;
 
+interface StartRestore {
+  readonly store: ObjectStore;
+  readonly directory: string;
+  /** Whether the last writer closed the archive, which then has all its writes. */
+  readonly wasClosed?: boolean;
+}
+
 /** The directory must be locked, and have no `node.json`. Rejects like `restoreArchive`. */
 export async function restoreAtStart(
   environment: Environment,
-  { store, directory }: { readonly store: ObjectStore; readonly directory: string },
+  { store, directory, wasClosed }: StartRestore,
 ): Promise<void> {
   const { files, clock, logger } = environment;
   const url = store.name;
@@ -42,10 +49,10 @@ export async function restoreAtStart(
       ...lackingLines(restored.lacking),
     ])
       logger.warn({ url }, text);
-    logger.info(
-      { url, bytes: restored.bytes },
-      `restored the archive as of ${timeText(restored.restoredAtMs)}`,
-    );
+    const time = timeText(restored.restoredAtMs);
+    logger.info({ url, bytes: restored.bytes }, `restored the archive as of ${time}`);
+    const loss = `the last writer did not close the archive, so its writes after ${time} may be lost`;
+    if (!wasClosed) logger.warn({ url }, `${loss}. ${repeatsLines.join(" ")}`);
   } catch (error) {
     await undo(environment, directory);
     if (!(error instanceof Unrestorable) || error.goodMs === undefined) throw error;

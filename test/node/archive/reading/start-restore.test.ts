@@ -51,6 +51,18 @@ describe("a restore at the start", () => {
     }
   });
 
+  it("warns of repeated work and new keys, unless the last writer closed the archive", async () => {
+    const site = new Site();
+    await (await site.running()).stop();
+    const [second, third] = [site.machine(), site.machine()];
+    await second.start({ restore: true });
+    assert.equal(second.log, "");
+    second.kill();
+    await third.start({ restore: true }, { waitForDataMs: 60_000 });
+    assert.match(third.log, /writes after 2\S+ may be lost.*will run again.*new idempotency keys/);
+    third.kill();
+  });
+
   it("leaves only its claim after damage, and names the command that works", async () => {
     const site = new Site();
     const writer = await site.running();
