@@ -64,7 +64,8 @@ export class JobAttempt implements AttemptCalls {
     // The count is not worth a failure, as below feature level 5, or with a producer's own metadata.
     await this.#countMove().catch(() => {});
     // Without a reason, a schedule would take the task for one that has not begun, and may replace it.
-    const why = repeatJobKey !== undefined && { reason: movedReason };
+    // And a stall would stay the last failure, which the next run reports as a new one.
+    const why = (repeatJobKey !== undefined || task.losses > 0) && { reason: movedReason };
     await task.nack({ uncounted: true, delay: Math.max(0, dueAtMs - Date.now()), ...why });
   }
 

@@ -68,7 +68,7 @@ export function failureOf(thrown: unknown): unknown {
 
 export const stalledReason = "job stalled more than allowable limit";
 
-/** Stored among the failures of a scheduler's job, but not shown as one. */
+/** Stored among the failures of some moved jobs, but not shown as one. */
 export const movedReason = "its processor has moved it back";
 
 export function failedReasonOf(reason = ""): string {

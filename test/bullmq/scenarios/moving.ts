@@ -2,7 +2,7 @@
 import type { Job, JobsOptions } from "bullmq";
 import { must } from "../../../src/base/assert.ts";
 import { pluck, until } from "../../support/checks.ts";
-import { byName, clockPasses, hourMs, type Scenarios } from "../stage.ts";
+import { byName, clockPasses, endless, hourMs, type Scenarios } from "../stage.ts";
 
 export const moving: Scenarios = {
   async "global concurrency limits all workers together"(s) {
@@ -104,6 +104,23 @@ export const moving: Scenarios = {
     );
     s.see("minutes", Math.round(must(await queue.getJob(added.id ?? "")).delay / 60_000));
     await added.promote();
+    await s.attempts(1);
+    await s.seeJob("at the end", queue, added);
+  },
+
+  async "a job that has stalled once is not reported again after each move"(s) {
+    const queue = s.queue();
+    const added = await queue.add("poll", 1);
+    const lost = s.worker(endless, { stalledInterval: 20, lockDuration: 1_000 });
+    await s.emitted(1, "Worker active");
+    await lost.close(true);
+    let runs = 0;
+    const poll = async (job: Job, token?: string): Promise<void> => {
+      if (++runs === 3) return;
+      await job.moveToWait(token);
+      throw new s.classes.WaitingError();
+    };
+    s.worker(poll, { stalledInterval: 20, lockDuration: hourMs });
     await s.attempts(1);
     await s.seeJob("at the end", queue, added);
   },
