@@ -16,13 +16,14 @@ import { assertAll, setAll } from "../../support/processes/restored-cluster.ts";
 import { TemporaryDirectory, freePort } from "../../support/resources.ts";
 
 const large = Buffer.alloc(50_000, "large");
+/** The store's thread never gets the call that reads a part. */
 const stalledParts = `
-  import fs from "node:fs/promises";
-  import { syncBuiltinESMExports } from "node:module";
-  const { open } = fs;
-  fs.open = (path, ...rest) =>
-    /parts.\\d/.test(path) ? new Promise(() => setInterval(() => {}, 1000)) : open(path, ...rest);
-  syncBuiltinESMExports();
+  import { Worker } from "node:worker_threads";
+  const { postMessage } = Worker.prototype;
+  Worker.prototype.postMessage = function (call, ...rest) {
+    if (call?.[0] === "readFile" && /parts.\\d/.test(call[1])) console.error("stalled");
+    else postMessage.call(this, call, ...rest);
+  };
 `;
 
 async function output(words: string[], exitCode = 0): Promise<string> {
@@ -36,8 +37,8 @@ async function assertData(db: Truba, value: string): Promise<void> {
   assert.ok(large.equals(must((await db.queue("default").peek())[0]).value));
 }
 
-/** Returns a time at which the records are "old". At the end they are "new". */
-async function fill(places: { data: string; archive: string }): Promise<string> {
+/** Returns a time at which the records are "old", and the pieces up to it. At the end they are "new". */
+async function fill(places: { data: string; archive: string }) {
   await using db = await open(places.data, { archive: places.archive, partitions: 2 });
   await setAll(db, "old");
   await db.queue("default").push(large);
@@ -46,8 +47,9 @@ async function fill(places: { data: string; archive: string }): Promise<string> 
   await sleep(10);
   const at = new Date().toISOString();
   await sleep(10);
+  const oldPiecesCount = fs.readdirSync(join(places.archive, "log")).length;
   await setAll(db, "new");
-  return at;
+  return { at, oldPiecesCount };
 }
 
 suite("truba restore, from an archive", { skip: notBuilt }, () => {
@@ -59,7 +61,7 @@ suite("truba restore, from an archive", { skip: notBuilt }, () => {
   before(async () => {
     directory = new TemporaryDirectory();
     [original, archive] = [place(), place()];
-    at = await fill({ data: original, archive });
+    ({ at } = await fill({ data: original, archive }));
   });
   after(() => directory[Symbol.dispose]());
 
@@ -143,9 +145,10 @@ suite("truba restore, from an archive", { skip: notBuilt }, () => {
     for (const signal of ["SIGINT", "SIGKILL"] as const) {
       await using restore = begin(["restore", archive, "--data", data], { environment });
       await eventually(
-        () => fs.existsSync(join(data, "restore.scratch")),
+        () => restore.stderr.includes("stalled"),
         () => restore.stderr,
       );
+      assert.ok(fs.existsSync(join(data, "restore.scratch")));
       restore.child.kill(signal);
       await restore.ended;
       assert.equal(fs.existsSync(data), signal === "SIGKILL");
@@ -157,9 +160,9 @@ suite("truba restore, from an archive", { skip: notBuilt }, () => {
 
   test("the remedies for a missing piece work, with and without the old directory", async () => {
     const old = { data: place(), archive: place() };
-    await fill(old);
+    const { oldPiecesCount } = await fill(old);
     const pieces = join(old.archive, "log");
-    fs.rmSync(join(pieces, must(fs.readdirSync(pieces).at(-2))));
+    fs.rmSync(join(pieces, must(fs.readdirSync(pieces).toSorted()[oldPiecesCount])));
     const [data, url] = [place(), place()];
     fs.cpSync(old.archive, url, { recursive: true });
 
