@@ -28,9 +28,10 @@ async function output(words: string, input = ""): Promise<string> {
   return stdout;
 }
 
+/** The lines of the items. */
 function linesIn(text: string): Line[] {
   const texts = text.split("\n").filter((line) => line !== "");
-  return texts.map((line) => JSON.parse(line) as Line);
+  return texts.map((line) => JSON.parse(line) as Line).filter(({ type }) => type !== "export");
 }
 
 /** Ids, times, attempts and failures are not restored, and neither are runs. */
@@ -139,6 +140,17 @@ suite("export and import", { skip: notBuilt, concurrency: 2 }, () => {
     assert.deepEqual(again, known);
   });
 
+  test("an export that is cut at the end of a line is refused, also before a whole one", async () => {
+    const cut = exported.slice(0, exported.indexOf('{"type":"record"'));
+    const empty = `${exported.split("\n")[0]}\n`;
+    for (const file of [cut, empty + exported]) {
+      const { code, stderr } = await shell("import - --data cut", file);
+      assert.match(stderr, /export that begins in line 1 has no last line.*nothing was imported/);
+      assert.deepEqual([code, fs.existsSync(join(folder.path, "cut"))], [2, false]);
+    }
+    assert.match(await output("import - --data cut", cut.slice(empty.length)), /^Imported 4 q/);
+  });
+
   test("--only selects types and names, and refuses a name that nothing has", async () => {
     fs.cpSync(join(folder.path, "shop"), join(folder.path, "only"), { recursive: true });
     assert.deepEqual(await selected("documents,kind runs"), ["kind", "run", "document"]);
@@ -155,6 +167,7 @@ suite("export and import", { skip: notBuilt, concurrency: 2 }, () => {
     for (const [line, message] of [
       [task, /it is not JSON/],
       ['{"type":"job"}', /type is "job"; it must be one of queue, /],
+      ['{"type":"export","format":2,"at":"begin"}', /format is 2; this version reads format 1/],
       [`${task},"prioirty":1}`, /a task has no field "prioirty"; did you mean priority/],
       [`${task},"priority":1}`, /priority 1 does not fit queue "q"/],
       [`${task},"maxDeliveries":-1}`, /maxDeliveries is -1/],

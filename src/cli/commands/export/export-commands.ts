@@ -6,7 +6,8 @@ import { folderOption, withFolderFlag } from "../../folder-flag.ts";
 
 const exportNote = `
 Each line is a JSON object whose type is queue, task, schedule, record, document, kind, session,
-workflow or run. The export of a database that is in use is not a snapshot; "truba backup" is.`;
+workflow or run. The first and the last line have the type export.
+The export of a database that is in use is not a snapshot; "truba backup" is.`;
 
 const importNote = `
 The whole file is checked first. Stop the target's workers before you import.

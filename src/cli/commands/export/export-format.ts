@@ -8,6 +8,7 @@ import { TrubaError } from "../../../base/errors.ts";
 import type { Json } from "../../../base/json.ts";
 import { shown, escaped, unescapedInJson } from "../../../base/shown-value.ts";
 import { parseJson } from "../../../patch/json-text.ts";
+import { isObject } from "../../../state/checked-json.ts";
 import { counted } from "../../output.ts";
 
 export const lineTypes = [
@@ -24,10 +25,23 @@ export const lineTypes = [
 
 export type LineType = (typeof lineTypes)[number];
 
-export type Line = { readonly type: LineType } & Readonly<Record<string, unknown>>;
+export type Line<Type = LineType> = { readonly type: Type } & Readonly<Record<string, unknown>>;
+
+/** An item, or a line of {@link markText}. */
+export type AnyLine = Line | Line<"export">;
 
 /** Bytes, in the most readable form that gives exactly them back. */
 type ShownBytes = { json: Json } | { text: string } | { base64: string };
+
+export const exportFormat = 1;
+
+/**
+ * The first and the last line, by which an import notices a missing end. They differ only in `at`,
+ * so that a filter keeps or drops both.
+ */
+export function markText(at: "begin" | "end"): string {
+  return `${JSON.stringify({ type: "export", format: exportFormat, at })}\n`;
+}
 
 export function lineText(line: Line): string {
   const text = JSON.stringify(line, (_, value: unknown) =>
@@ -68,10 +82,6 @@ export function bytesIn(value: unknown, name: string): Buffer {
 
 export function badLine(text: string): TrubaError {
   return new TrubaError("BADVALUE", text);
-}
-
-export function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
 /** Counts lines by their type. */

@@ -9,7 +9,7 @@ import { withClient } from "../../library-client.ts";
 import { ProgressLine, counted } from "../../output.ts";
 import { pathArgument } from "../../path-argument.ts";
 import { outputFlushed, withCleanExit } from "../backup/backup-progress.ts";
-import { type Line, LineCounts, lineText, lineTypes } from "./export-format.ts";
+import { type Line, LineCounts, lineText, lineTypes, markText } from "./export-format.ts";
 import { type Selection, exportedLines } from "./exported-lines.ts";
 
 /** Throws CommandFailure. */
@@ -25,7 +25,7 @@ export async function runExport(
   const isQuiet = path === undefined && process.stdout.isTTY;
   const progress = new ProgressLine("Exporting", process.stderr);
   async function* chunksOf(lines: AsyncIterable<Line>): AsyncGenerator<Buffer> {
-    let text = "";
+    let text = markText("begin");
     for await (const line of lines) {
       counts.add(line.type);
       if (line["damaged"] !== undefined) damagedCount++;
@@ -41,7 +41,7 @@ export async function runExport(
         `--only has ${shown([...unused][0])}, but no queue, schedule, session kind, workflow or document has that name; the types are ${types}`,
       );
     }
-    yield Buffer.from(text);
+    yield Buffer.from(text + markText("end"));
   }
   await withCleanExit(() =>
     withClient(flags, async (client) => {

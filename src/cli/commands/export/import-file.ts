@@ -6,7 +6,8 @@ import { detectWideEncoding } from "../../../base/files/user-text.ts";
 import { limits } from "../../../base/limits.ts";
 import { shown } from "../../../base/shown-value.ts";
 import { inexactNumber } from "../../../patch/json-text.ts";
-import { type Line, badLine, isObject, lineTypes } from "./export-format.ts";
+import { isObject } from "../../../state/checked-json.ts";
+import { type AnyLine, badLine, lineTypes } from "./export-format.ts";
 
 export interface FileLine {
   /** From 1, counting empty lines too. */
@@ -46,7 +47,7 @@ export async function* linesOf(
 }
 
 /** `isChecked`: an earlier pass has accepted the line. Throws TrubaError. */
-export function parseLine(bytes: Buffer, isChecked: boolean): Line {
+export function parseLine(bytes: Buffer, isChecked: boolean): AnyLine {
   if (bytes.length > limits.exportLineMaxBytes)
     throw badLine(`it has more than ${limits.exportLineMaxBytes.toLocaleString("en-US")} bytes`);
   const wide = detectWideEncoding(bytes);
@@ -62,9 +63,9 @@ export function parseLine(bytes: Buffer, isChecked: boolean): Line {
     throw badLine(`it is not JSON (${errorText(error)}); ${form}`);
   }
   if (!isObject(line)) throw badLine(`it is ${shown(line)}; ${form}`);
-  if (!lineTypes.some((type) => type === line["type"]))
+  if (line["type"] !== "export" && !lineTypes.some((type) => type === line["type"]))
     throw badLine(`type is ${shown(line["type"])}; it must be one of ${lineTypes.join(", ")}`);
   const inexact = isChecked ? undefined : inexactNumber(text);
-  if (inexact === undefined) return line as Line;
+  if (inexact === undefined) return line as AnyLine;
   throw badLine(`the number ${inexact} would become ${Number(inexact)}; write it as a string`);
 }

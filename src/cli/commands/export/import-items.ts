@@ -15,7 +15,8 @@ import { checkDocumentName } from "../../../protocol/text-formats.ts";
 import { peekedTask } from "../../../protocol/verbs/queue-fields.ts";
 import type { AnyRequest, RequestOf, Verb } from "../../../protocol/verbs/requests.ts";
 import { verbs } from "../../../protocol/verbs/verbs.ts";
-import { type Line, badLine, bytesIn, isObject } from "./export-format.ts";
+import { isObject } from "../../../state/checked-json.ts";
+import { type AnyLine, type Line, badLine, bytesIn, exportFormat } from "./export-format.ts";
 
 export type Item =
   | { type: "queue"; create: RequestOf<"queue.create">; rules: QueueRules; isPaused: boolean }
@@ -26,6 +27,7 @@ export type Item =
   | { type: "kind"; create: RequestOf<"session.createkind">; isClosed: boolean }
   | SessionItem
   | { type: "workflow"; define: RequestOf<"workflow.define"> }
+  | { type: "export"; isEnd: boolean }
   | { type: "skipped"; reason: "run" | "damaged" | "expired" };
 
 export interface TaskItem {
@@ -60,7 +62,11 @@ const knownFields = {
 };
 
 /** Throws TrubaError. */
-export function itemOf(line: Line, nowMs: number): Item {
+export function itemOf(line: AnyLine, nowMs: number): Item {
+  if (line.type === "export") {
+    if (line["format"] === exportFormat) return { type: line.type, isEnd: line["at"] === "end" };
+    throw badLine(`format is ${shown(line["format"])}; this version reads format ${exportFormat}`);
+  }
   const { type } = line;
   if (type === "run") return { type: "skipped", reason: "run" };
   if (line["damaged"] !== undefined) return { type: "skipped", reason: "damaged" };

@@ -16,11 +16,18 @@ export class ImportPlan {
   readonly skipped = { run: 0, damaged: 0, expired: 0 };
   /** The numbers of the last lines with a dead or done task, and with a dead letter. */
   readonly lastLines = { ended: 0, letter: 0 };
+  /** The number of the first line of an export whose last line has not come yet. */
+  #beginLine: number | undefined;
 
   /** Throws TrubaError BADVALUE if the item does not fit the earlier ones. */
   add(item: Item, number: number): void {
     if (item.type === "skipped") {
       this.skipped[item.reason]++;
+      return;
+    }
+    if (item.type === "export") {
+      if (!item.isEnd) this.checkEnded();
+      this.#beginLine = item.isEnd ? undefined : number;
       return;
     }
     this.counts.add(item.type);
@@ -40,6 +47,14 @@ export class ImportPlan {
       if (item.end !== undefined) this.lastLines.ended = number;
       if (item.inDeadLetter) this.lastLines.letter = number;
     }
+  }
+
+  /** Throws TrubaError BADVALUE if an export is cut short. A file written by hand has no marks. */
+  checkEnded(): void {
+    const line = this.#beginLine;
+    if (line === undefined) return;
+    const text = `the export that begins in line ${line} has no last line, so it was cut short; export again, or delete line ${line} to import only this part`;
+    throw badLine(text);
   }
 
   #checkPriority(queue: string, priority: Int64 = 0): void {

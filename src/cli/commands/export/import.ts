@@ -64,16 +64,18 @@ async function seekablePath(file: string): Promise<string> {
 
 async function checkFile(path: string, name: string): Promise<ImportPlan> {
   const plan = new ImportPlan();
-  let isEmpty = true;
-  for await (const { number, bytes } of linesWithProgress(path, "Checking"))
-    try {
-      isEmpty = false;
-      plan.add(itemOf(parseLine(bytes, false), Date.now()), number);
-    } catch (error) {
-      if (!(error instanceof TrubaError)) throw error;
-      throw badUsage(`line ${number} of ${name}: ${cellText(error.message)}; nothing was imported`);
+  let number = 0;
+  try {
+    for await (const line of linesWithProgress(path, "Checking")) {
+      number = line.number;
+      plan.add(itemOf(parseLine(line.bytes, false), Date.now()), number);
     }
-  if (isEmpty) throw badUsage(`${name} is empty; nothing was imported`);
+    plan.checkEnded();
+  } catch (error) {
+    if (!(error instanceof TrubaError)) throw error;
+    throw badUsage(`line ${number} of ${name}: ${cellText(error.message)}; nothing was imported`);
+  }
+  if (number === 0) throw badUsage(`${name} is empty; nothing was imported`);
   return plan;
 }
 
