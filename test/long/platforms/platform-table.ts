@@ -34,33 +34,48 @@ export function apt(packages: string): string {
   return `apt-get install --no-install-recommends ${packages}`;
 }
 
-const micromamba = "conda install -c conda-forge micromamba";
+/** Unpacks Node.js 26 for another system into $SITE/node, from the packages behind `npx node`. */
+function fetchNode(system: string): string {
+  return `mkdir node
+    tarball=$(npm pack --loglevel error node-${system}@26)
+    tar -xzf "$tarball" -C node --strip-components 1`;
+}
 
 const wineVariables = `export WINEPREFIX="$SITE/wine" WINEDEBUG=-all WINEDLLOVERRIDES=mscoree,mshtml=`;
 
+/**
+ * Node.js 26 does not start under Wine 8, which Debian 12 has. So Wine comes from Debian 13, whose
+ * /usr replaces the machine's for one command. It crashes with TMPDIR, and uses /run/user without.
+ */
+const withWine = `env -u TMPDIR unshare --mount sh -ec 'mount --bind "$SITE/root/usr" /usr; exec "$@"' -`;
+const wine = `${withWine} /usr/lib/wine/wine64`;
+
 const windows: Platform = {
-  tools: { wine: apt("wine wine64"), micromamba },
+  tools: { mmdebstrap: apt("mmdebstrap") },
   system: "win32 x64",
   volume: "My Données",
   setUp: `
-    micromamba create -y -p "$SITE/node" --platform win-64 -c conda-forge --no-deps nodejs=26
+    ${fetchNode("win-x64")}
+    mmdebstrap --variant=essential --include=wine64 trixie root
+    mount -t tmpfs none /run/user
+    mkdir /run/user/0
     ${wineVariables}
     mkdir wine
-    { wineserver -p && wine winecfg -v win10; } >wine.log 2>&1 || { cat wine.log; exit 1; }`,
+    { ${withWine} /usr/lib/wine/wineserver64 -p && ${wine} winecfg -v win10; } >wine.log 2>&1 || { cat wine.log; exit 1; }`,
   // Under Wine, Node.js cannot use a pipe of Linux as its output.
   node: `
     ${wineVariables}
     output=$(mktemp)
     tail -n +1 -f -s 0.1 --pid $$ "$output" &
-    exec </dev/null >>"$output" 2>&1 wine "$SITE/node/node.exe"`,
+    exec </dev/null >>"$output" 2>&1 ${wine} "$SITE/node/bin/node.exe"`,
 };
 
 const arm: Platform = {
-  tools: { "qemu-aarch64": apt("qemu-user"), mmdebstrap: apt("mmdebstrap"), micromamba },
+  tools: { "qemu-aarch64": apt("qemu-user"), mmdebstrap: apt("mmdebstrap") },
   system: "linux arm64",
   setUp: `
-    micromamba create -y -p "$SITE/node" --platform linux-aarch64 -c conda-forge nodejs=26
-    mmdebstrap --variant=extract --arch=arm64 --include=libc6 trixie root
+    ${fetchNode("linux-arm64")}
+    mmdebstrap --variant=extract --arch=arm64 --include=libstdc++6,libatomic1 trixie root
     test -e root/lib || ln -s usr/lib root/lib`,
   node: `exec ${asUser(ownerId)} qemu-aarch64 -cpu cortex-a72 -L "$SITE/root" "$SITE/node/bin/node"`,
 };
