@@ -7,7 +7,7 @@
  */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { readFileSync } from "node:fs";
+import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
@@ -78,8 +78,9 @@ async function reloadServer(handover: Handover, directory: string): Promise<void
   } finally {
     pm2("kill");
   }
-  // PM2 logs here any output that bypasses its streams.
-  const owners = serversIn(readFileSync(join(directory, "pm2", "pm2.log"), "utf8"));
+  // Depending on its version, PM2 puts the lines into its own log, or into one for each instance.
+  const logs = globSync("pm2/**/*.log", { cwd: directory });
+  const owners = serversIn(logs.map((log) => readFileSync(join(directory, log), "utf8")).join(""));
   assert.ok(owners > rounds, `${owners} nodes have had the folder`);
 }
 
@@ -90,8 +91,10 @@ async function reloadServer(handover: Handover, directory: string): Promise<void
 function serversIn(log: string): number {
   let owner: string | undefined;
   let count = 0;
-  const lines = /^\{.*"pid":(\d+).*"message":"(the write-ahead log is open|stopped.*)"\}$/gm;
-  for (const [line, pid, message = ""] of log.matchAll(lines)) {
+  const form =
+    /^\{.*"time":"(.*?)","pid":(\d+).*"message":"(the write-ahead log is open|stopped.*)"\}$/gm;
+  const lines = [...log.matchAll(form)].toSorted(([, a = ""], [, b = ""]) => a.localeCompare(b));
+  for (const [line, , pid, message = ""] of lines) {
     if (message.startsWith("stopped")) {
       if (pid === owner) owner = undefined;
       continue;
