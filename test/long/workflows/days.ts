@@ -42,17 +42,23 @@ using directory = new TemporaryDirectory();
 const clock = new VirtualClock();
 const environment = { ...systemEnvironment(), clock };
 const memory = { maxBytes: limitBytes - limits.memoryProcessBytes, machineBytes: limitBytes };
-const node = await Node.open(environment, {
-  dataDirectory: directory.path,
-  memory,
-  walSegmentBytes,
-});
-await using db = new Truba(new LocalChannel(node, clock, () => stopNode(node)), environment);
+const node = await ticking(
+  Node.open(environment, { dataDirectory: directory.path, memory, walSegmentBytes }),
+);
+const channel = new LocalChannel(node, clock, () => ticking(stopNode(node)));
+await using db = new Truba(channel, environment);
 const orders = db.workflows("order");
 orders.work({ concurrency: 256 }, async (ctx) => {
   for (const name of steps) await ctx.step(name, () => ({ reference: `${name}-${ctx.id}` }));
   return "sent";
 });
+
+/** A start and a stop poll the log's thread by the clock. */
+async function ticking<T>(work: Promise<T>): Promise<T> {
+  const ended = Promise.allSettled([work]).then(() => true);
+  while (!(await Promise.race([ended, sleep(1, false)]))) await clock.advance(1);
+  return work;
+}
 
 function diskBytes(): number {
   const names = readdirSync(directory.path, { recursive: true, encoding: "utf8" });
