@@ -176,6 +176,8 @@ export const featureLevels = {
   alignedIntervals: 5,
   /** A run's pushes and groups share their writes. Older workers look for only one such push. */
   batchedCalls: 5,
+  /** A run that `onExhausted: "fail"` has failed keeps the turn of its group. */
+  exhaustedTurns: 5,
   /** `queue.update`. */
   taskUpdates: 5,
   /** `queue.retry`. */

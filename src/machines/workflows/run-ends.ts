@@ -2,6 +2,7 @@
 import { must } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
 import { present } from "../../base/present.ts";
+import { isExhausted } from "../../protocol/exhausted-runs.ts";
 import { isFinished, replacedChild } from "../../protocol/verbs/workflow-fields.ts";
 import { storedRefusal } from "../error-wording.ts";
 import type { Moment } from "../machine.ts";
@@ -59,7 +60,8 @@ export class RunEnds {
     this.report(run, state, moment);
     events.report(workflows.nameOf(run.kind), state);
     if (state !== "cancelled") this.#tables.sessions.context.work.runs[state]++;
-    const kept = state === "failed" ? run : this.#withoutSession(run, moment);
+    const kept =
+      state === "failed" ? this.#keepingTurn(run, outcome) : this.#withoutSession(run, moment);
     const ended = { ...kept, state, endedAtMs: moment.timestamp };
     runs.put(ended.extension.isAwaited ? extended(ended, { isAwaited: false }) : ended);
     if (state !== "failed") this.#tables.failed.releaseChildren(ended);
@@ -175,6 +177,15 @@ export class RunEnds {
   #releaseOthers(ended: RunRow, moment: Moment): void {
     this.#wakes.advanceGroup(ended, moment);
     if (ended.extension.isAwaited) this.#rewinds.childEnded(ended, moment);
+  }
+
+  /** An exhausted run only waits out an outage, so the later runs of its group must not pass it. */
+  #keepingTurn(run: RunRow, error: string | undefined): RunRow {
+    const keepsTurn =
+      run.extension.groupPlace === "current" &&
+      hasFeature(this.#tables, "exhaustedTurns") &&
+      isExhausted(JSON.parse(must(error)));
+    return keepsTurn ? extended(run, { groupPlace: "exhausted" }) : run;
   }
 
   #withoutSession(run: RunRow, moment: Moment): RunRow {

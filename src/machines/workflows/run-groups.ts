@@ -1,4 +1,7 @@
-/** The open runs of each group, in the order in which they execute. It is derived from the rows. */
+/**
+ * The open and exhausted runs of each group, in the order in which they execute. It is derived from
+ * the rows.
+ */
 import { must } from "../../base/assert.ts";
 import { tagOfRun } from "../../protocol/workflow-names.ts";
 import { isOpenRun } from "../../protocol/verbs/workflow-fields.ts";
@@ -28,23 +31,25 @@ export class RunGroups {
   }
 
   enter(run: RunRow): void {
-    if (!isOpenRun(run.state)) return;
+    const rank = rankOf(run);
+    if (rank === undefined) return;
     const group = this.#groups.get(keyOf(run)) ?? {
       base: (this.#lastBase += groupPlaces.length),
       count: 0,
     };
     if (group.count++ === 0) this.#groups.set(keyOf(run), group);
-    this.#order.add(group.base + groupPlaces.indexOf(run.extension.groupPlace), run.number);
+    this.#order.add(group.base + rank, run.number);
   }
 
   leave(run: RunRow): void {
-    if (!isOpenRun(run.state)) return;
+    const rank = rankOf(run);
+    if (rank === undefined) return;
     const group = must(this.#groups.get(keyOf(run)));
     if (--group.count === 0) this.#groups.delete(keyOf(run));
-    this.#order.delete(group.base + groupPlaces.indexOf(run.extension.groupPlace), run.number);
+    this.#order.delete(group.base + rank, run.number);
   }
 
-  /** The number of the first open run in this run's group, or 0. */
+  /** The number of the first run in this run's group, or 0. */
   first(member: Member): number {
     const group = this.#groups.get(keyOf(member));
     let first = 0;
@@ -55,6 +60,12 @@ export class RunGroups {
     });
     return first;
   }
+}
+
+/** `undefined` for a run that has left its group. */
+function rankOf({ state, extension: { groupPlace } }: RunRow): number | undefined {
+  if (groupPlace === "exhausted") return groupPlaces.indexOf("current");
+  return isOpenRun(state) ? groupPlaces.indexOf(groupPlace) : undefined;
 }
 
 function keyOf({ kind, id }: Member): string {

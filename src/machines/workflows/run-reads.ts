@@ -212,7 +212,21 @@ export class RunReads {
         this.#tables.failed.whySpared(run) ?? "it has steps to undo; cancel, retry or remove it";
       warnings.push(`keepFailed does not remove this run, because ${reason}`);
     }
+    const first = this.#holderOfTurn(run);
+    if (first?.extension.groupPlace === "exhausted")
+      warnings.push(
+        `group "${tagOfRun(run.id)}" waits for its exhausted run "${first.id}"; retry or cancel that run`,
+      );
     return warnings.join("; also, ") || undefined;
+  }
+
+  /** `undefined` unless the run is exhausted in its group, or waits for its turn. */
+  #holderOfTurn(run: RunRow): RunRow | undefined {
+    const { runs, groups } = this.#tables;
+    if (run.extension.groupPlace === "exhausted") return run;
+    return isOpenRun(run.state) && obstacleOf(run) === "group"
+      ? runs.get(groups.first(run))
+      : undefined;
   }
 
   #failedCalls(run: RunRow): string[] {

@@ -51,8 +51,11 @@ const flags = {
 } as const;
 const extensionBytes = 26;
 
-/** A run without a group has `none`. The others execute in this order, which is also stored. */
-export const groupPlaces = ["none", "current", "retried", "new"] as const;
+/**
+ * A run without a group has `none`. The next three execute in this order. From feature level 5 on,
+ * `exhausted` marks a failed run that keeps its turn. A row stores the index.
+ */
+export const groupPlaces = ["none", "current", "retried", "new", "exhausted"] as const;
 
 /** The fields that most runs do not need. */
 export interface RunExtension {

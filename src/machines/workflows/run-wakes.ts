@@ -69,7 +69,10 @@ export class RunWakes {
       isHandled: false,
       isSpared: false,
     };
-    if (run.extension.groupPlace === "none" || this.#tables.groups.first(run) === 0)
+    const { groupPlace } = run.extension;
+    if (groupPlace === "exhausted")
+      return this.#put(extended(open, { groupPlace: "current" }), "running");
+    if (groupPlace === "none" || this.#tables.groups.first(run) === 0)
       return this.#put(open, "running");
     return this.suspend(extended(open, { groupPlace: "retried" }));
   }

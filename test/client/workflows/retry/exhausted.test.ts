@@ -7,6 +7,8 @@ import {
   workflow,
   type WorkflowContext,
 } from "../../../../src/index.ts";
+import { TestNode } from "../../test-node.ts";
+import { clientOf } from "../../ways.ts";
 import { outageBank, outagePayments, outageWorkflows, startOutagePrograms } from "../outage.ts";
 import { failing, undoable, workshop } from "../workshop.ts";
 
@@ -228,30 +230,84 @@ test("a cancel of an exhausted run undoes its finished steps", async () => {
   );
 });
 
-test("retrying all leaves other failures, skips a late run, and keeps the order of a group", async () => {
+test("retrying all leaves other failures, and skips a late run", async () => {
   await using w = await service();
   await w.deploy(async (ctx, input) => {
     await undoable(ctx, [], "hold");
     if (input === "bug") throw new TypeError("a bug");
-    await ctx.step("charge", (step) => (w.request(step), w.ran.push(input)), { attempts: 1 });
+    await ctx.step("charge", w.request, { attempts: 1 });
   });
   await w.runs.start("bug", { id: "bug" });
   await w.runs.start("late", { id: "late", timeout: "1h" });
   await w.runs.start("in time", { timeout: "9d", delay: "1m" });
-  const order = Array.from({ length: 20 }, (_, index) => `g${index}`);
-  for (const input of order) await w.runs.start(input, { group: "g" });
   await w.clock.advance("1d");
   w.state.isDown = false;
   const { retried, skipped } = await w.runs.retryExhausted();
   await w.clock.advance("1m");
-  assert.deepEqual([retried.length, skipped.map(({ id }) => id)], [21, ["late"]]);
+  assert.deepEqual([retried.length, skipped.map(({ id }) => id)], [1, ["late"]]);
   assert.match(skipped[0]?.reason ?? "", /past its timeout/);
-  assert.deepEqual(
-    w.ran.filter((each) => order.includes(String(each))),
-    order,
-  );
   const failed = await w.runs.list({ state: "failed" });
   assert.deepEqual(failed.map(({ id }) => id).toSorted(), ["bug", "late"]);
+});
+
+/** The runs "a" and "b" of a group, after an outage that has exhausted "a". */
+async function exhaustedGroup() {
+  const w = await service();
+  const synced: unknown[] = [];
+  await w.deploy((ctx, name) => ctx.step("sync", (step) => (w.request(step), synced.push(name))));
+  const add = (name: string) => w.runs.start(name, { id: `{g}${name}`, group: "g" });
+  await add("a");
+  await add("b");
+  await w.clock.advance("1h");
+  w.state.isDown = false;
+  return { ...w, synced, add };
+}
+
+test("an exhausted run keeps the turn of its group, and the waiting runs name it", async () => {
+  await using w = await exhaustedGroup();
+  await w.add("c");
+  await w.clock.advance("1d");
+  assert.deepEqual(w.synced, []);
+  const { state, waitsFor, warning } = await w.runs.get("{g}c");
+  assert.deepEqual(
+    [state, waitsFor, warning],
+    ["waiting", "group", 'group "g" waits for its exhausted run "{g}a"; retry or cancel that run'],
+  );
+  assert.equal((await w.runs.get("{g}a")).warning, warning);
+  await w.db.retryExhaustedRuns();
+  await w.clock.advance("1m");
+  assert.deepEqual(w.synced, ["a", "b", "c"]);
+});
+
+for (const [how, synced] of [
+  ["cancel", ["b"]],
+  ["remove", ["b"]],
+  ["from", ["a", "b"]],
+] as const)
+  test(`${how} of an exhausted run lets its group go on`, async () => {
+    await using w = await exhaustedGroup();
+    await (how === "from" ? w.runs.retry("{g}a", { from: "sync" }) : w.runs[how]("{g}a"));
+    await w.clock.advance("1m");
+    assert.deepEqual(w.synced, synced);
+  });
+
+test("below feature level 5 a group goes on, and its exhausted runs are retried in order", async () => {
+  await using node = await TestNode.start({ maxLevel: 4, gateway: false });
+  await using db = await clientOf(node, "in process");
+  const runs = db.workflows(patient);
+  const synced: unknown[] = [];
+  let isDown = true;
+  runs.work({ onError() {} }, (ctx, name) =>
+    ctx.step("sync", () => (isDown ? failing("503")() : synced.push(name)), { attempts: 1 }),
+  );
+  // Only a run with a timeout needs a dry run before its retry, which lets the other overtake it.
+  await runs.start("a", { id: "{g}a", group: "g", timeout: "1h" });
+  await runs.start("b", { id: "{g}b", group: "g" });
+  await assert.rejects(runs.result("{g}b"));
+  isDown = false;
+  await runs.retryExhausted();
+  await Promise.all([runs.result("{g}a"), runs.result("{g}b")]);
+  assert.deepEqual(synced, ["a", "b"]);
 });
 
 test("another value of onExhausted is refused", async () => {
