@@ -255,6 +255,30 @@ test("a repeated item waits for the place that a later item's task still has", a
   assert.deepEqual([state, error, w.ran], ["done", undefined, [0, "ship", 0]]);
 });
 
+test("a reopened item waits for the task of a later one, also if it had a task beside it", async () => {
+  await using w = await bankWorkshop();
+  const queue = w.db.queue("q");
+  await queue.create();
+  queue.work({ concurrency: 9 }, async ({ value }) => {
+    const [name, ms] = Buffer.from(value).toString().split(" ");
+    w.ran.push(name);
+    await w.pause(Number(ms));
+    w.ran.push(`${name} ends`);
+  });
+  const items = [["card 10", "mail 20"], ["ship 60000"]];
+  await w.deploy((ctx) =>
+    ctx.map("pay", items, { concurrency: 1 }, async (item, tasks) => {
+      await Promise.all(tasks.map((task) => item.task(task.slice(0, 4), "q", task)));
+    }),
+  );
+  await w.start();
+  await w.after("1s");
+  assert.equal(w.ran.splice(0).at(-1), "ship");
+  await w.runs.retry("r", { from: "pay/0/mail" });
+  assert.equal((await w.after("2m")).state, "done");
+  assert.deepEqual(w.ran, ["ship ends", "mail", "mail ends"]);
+});
+
 test("going back in one item leaves a call of another alone that failed after the map", async () => {
   await using w = await bankWorkshop();
   const late = (person: number) => async () => {

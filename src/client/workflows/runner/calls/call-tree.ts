@@ -213,8 +213,8 @@ type ScopeState =
 
 /** The port through which the call tree reaches the map of an item (`running-map.ts`). */
 export interface ItemQueue {
-  /** A child or task has begun in this queued item, so the item is at work already. */
-  promote(item: Scope): void;
+  /** A child or task has begun or ended in this item. It works even if the item is queued. */
+  rebalance(item: Scope): void;
 }
 
 export class Scope {
@@ -450,8 +450,7 @@ export class CallTree {
     this.index.delete(call);
     transition();
     this.index.add(call);
-    if (call.isQueued && isDelegated(call))
-      for (const scope of call.scope.path) if (scope.isQueued) scope.queue?.promote(scope);
+    rebalanceMaps(call);
   }
 
   /** Holds back the calls of an item that have not begun. */
@@ -478,6 +477,7 @@ export class CallTree {
       for (const { calls } of call.scope.path) calls.delete(call);
     this.index.delete(call);
     if (call.type === "scope") this.#openScopesCount--;
+    rebalanceMaps(call);
   }
 
   /** The open calls of a scope, and of the scopes in it. */
@@ -497,6 +497,10 @@ export class CallTree {
 /** Whether this is a child or task that has begun, and so goes on without the worker. */
 export function isDelegated({ type, begun }: Call): boolean {
   return begun !== undefined && (type === "child" || type === "task");
+}
+
+function rebalanceMaps(call: Call): void {
+  if (isDelegated(call)) for (const scope of call.scope.path) scope.queue?.rebalance(scope);
 }
 
 /** The outermost scope that is stopping this call, which then neither starts nor times out. */

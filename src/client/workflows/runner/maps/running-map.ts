@@ -35,9 +35,11 @@ export class RunningMap implements ItemQueue {
   readonly #scope: Scope;
   readonly #outcomes: ScopeOutcome[] = [];
   readonly #queued = new Fifo<Scope>();
-  /** The items that {@link promote} has sent back to the queue. They come first. */
+  /** The items that {@link rebalance} has sent back to the queue. They come first. */
   readonly #requeued: Scope[] = [];
   readonly #running = new Set<Scope>();
+  /** The queued items for which it has not found an idle one yet. */
+  readonly #maybeAtWork = new Set<Scope>();
   #endedCount = 0;
 
   constructor(name: string, outer: Scope, parts: MapParts) {
@@ -51,16 +53,26 @@ export class RunningMap implements ItemQueue {
     this.#maybeEnd();
   }
 
-  /** Exchanges the item with a running one that has no child or task at work, if there is one. */
-  promote(item: Scope): void {
+  /** Exchanges the queued items that have a child or task at work with running ones that have none. */
+  rebalance(changed: Scope): void {
     const { calls } = this.#parts;
-    const idle = [...this.#running].findLast((each) => !calls.within(each).some(isDelegated));
-    if (idle === undefined) return;
-    this.#running.delete(idle);
-    this.#requeued.push(idle);
-    calls.queue(idle);
-    this.#running.add(item);
-    calls.admit(item);
+    if (changed.isQueued) this.#maybeAtWork.add(changed);
+    for (const item of this.#maybeAtWork) {
+      if (item.isQueued && this.#isAtWork(item)) {
+        const idle = [...this.#running].findLast((each) => !this.#isAtWork(each));
+        if (idle === undefined) return;
+        this.#running.delete(idle);
+        this.#requeued.push(idle);
+        calls.queue(idle);
+        this.#running.add(item);
+        calls.admit(item);
+      }
+      this.#maybeAtWork.delete(item);
+    }
+  }
+
+  #isAtWork(item: Scope): boolean {
+    return this.#parts.calls.within(item).some(isDelegated);
   }
 
   readonly #hasCapacity = (maxCount = Infinity): boolean =>
