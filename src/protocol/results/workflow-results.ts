@@ -176,7 +176,8 @@ export interface RunFields extends RunInfo {
   /** The calls of the run or its descendants that its cancel waits for. */
   readonly cancelWaitsFor?: readonly AwaitedCall[];
   /**
-   * Present if it lacks a worker that it needs, or the run that it replaced is not fully undone.
+   * Present if it lacks a worker that it needs, an exhausted run holds up its group, or the run that
+   * it replaced is not fully undone.
    */
   readonly warning?: string;
   /** For a failed run: its failed calls. The code may have made up for some of them. */

@@ -201,7 +201,7 @@ export const workflowVerbs = defineVerbs(common, {
         `the calls of the run or its descendants that its cancel waits for, at most ${limits.runningStepsMaxCount}`,
       ).optional(),
       warning: text(
-        "present if the run lacks a worker that it needs, keepFailed has spared it, or the run that it replaced is not fully undone",
+        "present if the run lacks a worker that it needs, an exhausted run holds up its group, keepFailed has spared it, or the run that it replaced is not fully undone",
       ).optional(),
       failedCalls: list(
         step.name,
