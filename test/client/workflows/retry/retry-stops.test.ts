@@ -166,3 +166,43 @@ for (const isRetriedAgain of [false, true])
     assert.equal((await w.after("1m")).state, "done");
     assert.match(String(w.errors.at(-1)), /ended after a retry; not undone: child "ann"/);
   });
+
+/** Each branch calls a rollback and then a task, so the rollbacks overlap. */
+async function afterOverlappingRollbacks(failed: readonly string[]) {
+  const w = await bankWorkshop();
+  const queue = w.db.queue("q", { maxDeliveries: 1 });
+  await queue.create();
+  queue.work({ onError() {} }, ({ value }) => {
+    if (failed.includes(Buffer.from(value).toString())) throw new Error("503");
+  });
+  await w.deploy(async (ctx) => {
+    const rollBack = async () => await ctx.rollback();
+    const pay = (name: string) => rollBack().then(() => ctx.task(name, "q", name));
+    await Promise.allSettled(["ann", "bob", "cy", "di"].map(pay));
+    throw new Error("not all are paid");
+  });
+  await w.start();
+  assert.equal((await w.after("1s")).state, "failed");
+  w.errors.length = 0;
+  return w;
+}
+
+test("a run names the cause if overlapping rollbacks keep it from replaying after only", async () => {
+  await using w = await afterOverlappingRollbacks(["bob"]);
+  await w.runs.retry("r", { only: ["bob"] });
+  const { state, error } = await w.after("1s");
+  assert.equal(state, "blocked");
+  assert.match(
+    error?.message ?? "",
+    /unchanged, .* repeats task "bob", .* rollbacks .* overlapped/,
+  );
+  await w.runs.retry("r", { from: "ann" });
+  assert.equal((await w.after("1s")).error?.message, "not all are paid");
+});
+
+test("a failed task that waits for a rollback after a retry is not reported as renamed", async () => {
+  await using w = await afterOverlappingRollbacks(["bob", "cy", "di"]);
+  await w.runs.retry("r");
+  await w.after("1s");
+  assert.deepEqual(w.errors, ["not all are paid"]);
+});

@@ -287,6 +287,11 @@ export class Scope {
     return this.#rollbackCause;
   }
 
+  /** Its rollback waits for calls to end. */
+  get hasWaitingRollback(): boolean {
+    return this.state === "open" && this.stop !== undefined;
+  }
+
   get hasReturned(): boolean {
     return this.outcome !== undefined && "value" in this.outcome;
   }

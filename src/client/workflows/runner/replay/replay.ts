@@ -519,7 +519,21 @@ export class Replay implements ContextHost {
     let does = `asks for ${asked.map(callText).join(", ")}`;
     if (next === "failed") does = `fails before it: ${reasonOf(value)}`;
     else if (next !== undefined) does = "ends before it";
-    return new Blocked(`history has ${recorded}, code ${does}`);
+    return new Blocked(`history has ${recorded}, code ${does}${this.#overlapHint(open)}`);
+  }
+
+  /**
+   * A rollback waits for a task until it is pushed. One that began after the push has not waited,
+   * but does so once a retry skips the push. It can begin that late only behind another rollback.
+   */
+  #overlapHint(open: readonly Call[]): string {
+    const task = open.find(
+      ({ key, scope, begun }) =>
+        scope.hasWaitingRollback && begun === undefined && this.undos.pushes.of(key).length > 0,
+    );
+    return task === undefined
+      ? ""
+      : `; if the code is unchanged, the cause is that a retry repeats ${callText(task)}, which began while rollbacks of its scope overlapped; go back with from to before them, once you have checked what its dry run repeats`;
   }
 }
 

@@ -34,8 +34,10 @@ export async function checkKeptNames(replay: Replay): Promise<void> {
 }
 
 /** Call it after the replay. Describes a call in doubt that the code does not make after a plain retry. */
-export function renamedFailure({ order, calls, wasRetried }: Replay): string | undefined {
+export function renamedFailure({ order, calls, scopes, wasRetried }: Replay): string | undefined {
   if (!wasRetried || calls.root.isEnding) return undefined;
+  // The code may make the call once the rollback has ended.
+  if (scopes.ending.some(({ hasWaitingRollback }) => hasWaitingRollback)) return undefined;
   const { events, applied } = order;
   /** By key: the calls without a result since the last `rewind` event, and their causes. */
   const unfinished = new Map<string, { call: CallEvent; cause: number; mayHaveActed: boolean }>();
