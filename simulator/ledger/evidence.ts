@@ -64,6 +64,8 @@ export class Evidence {
   readonly rolledBack = new Set<number>();
   /** Likewise, the payments that had failed by a lost answer. A later retry may still get that. */
   readonly rolledBackLost = new Set<number>();
+  /** The code has called `rollback` while another rollback of that scope was under way. */
+  hasOverlappingRollbacks = false;
   /** The fate of a signal with `start` that follows a cancel. */
   nextRun: "none" | "acknowledged" | "started" = "none";
   readonly #clock: Clock;
@@ -90,6 +92,20 @@ export class Evidence {
     if (this.violations.has(property)) return;
     this.violations.set(property, detail);
     this.note(`VIOLATION: ${property}: ${detail}`);
+  }
+
+  /** The reports that blame such rollbacks for a blocked run, in a program that really has them. */
+  get blocksByRollbacks(): Evidence["reports"] {
+    return this.reports.filter(
+      ({ message }) => this.hasOverlappingRollbacks && message.includes("of its scope overlapped"),
+    );
+  }
+
+  /** A worker of version 0.7.0 reports only the mismatch, without its cause. */
+  judgeBlocked(id: string, mismatch: string): void {
+    if (this.blocksByRollbacks.some((each) => each.id === id && each.message.startsWith(mismatch)))
+      this.counts.set("programs that overlapping rollbacks have blocked", 1);
+    else this.violate("a run is blocked", `${id}: ${mismatch}`);
   }
 
   /** `only` matches a kept call by its name, which the code may since use for another item. */

@@ -44,6 +44,7 @@ export class Operator {
   readonly #workflows: Workflows;
   readonly #callers: Callers;
   readonly #bounded = new Set<string>();
+  readonly #blocked: { id: string; mismatch: string }[] = [];
   #runs: Snapshot = new Map();
   #requestsCount = 0;
 
@@ -77,6 +78,7 @@ export class Operator {
       reports = judgeStops(evidence, this.#ledger, this.#runs);
       next = [...this.#runs.values()].find((run) => !isFinished(run))?.id;
     }
+    for (const blocked of this.#blocked) evidence.judgeBlocked(blocked.id, blocked.mismatch);
     await this.#judgePlanner();
     judgeRetries(evidence, this.#ledger);
     judgeMaps(evidence, this.#ledger, this.#runs);
@@ -117,6 +119,7 @@ export class Operator {
       await this.#look();
       const run = this.#runs.get(id);
       if (run === undefined || isFinished(run)) return true;
+      if (this.#evidence.blocksByRollbacks.length > 0) return false;
       const count = this.#requestsCount;
       const isOverdue = idleMs > patienceMs / 3;
       if (run.state === "failed" && (isOverdue || chance(this.#random, 0.6)))
@@ -146,7 +149,7 @@ export class Operator {
       runs.set(id, run);
       for (const { child } of run.steps ?? []) if (child !== undefined) ids.add(child.id);
       const text = `${id} is ${run.state}${run.error === undefined ? "" : `: ${run.error.message}`}`;
-      if (run.state === "blocked") this.#evidence.violate("a run is blocked", text);
+      if (run.state === "blocked") this.#blocked.push({ id, mismatch: must(run.error).message });
       if (!isOpenRun(run.state) && run.endedAtMs !== this.#runs.get(id)?.endedAtMs)
         this.#evidence.note(text);
     }

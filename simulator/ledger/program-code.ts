@@ -87,6 +87,7 @@ export class ProgramCode {
   readonly #occurrences = new Map<string, number>();
   /** A worker discards some trial replays, so these count only once a step runs or the run is done. */
   readonly #mixUps: MixUp[] = [];
+  readonly #rollingBack = new Set<WorkflowContext>();
   #crowdedMap: CallId | undefined;
   readonly #answers: GivenAnswer[] = [];
 
@@ -167,7 +168,13 @@ export class ProgramCode {
       }
       case "rollback": {
         const held = [...place.held];
-        await ctx.rollback();
+        this.#evidence.hasOverlappingRollbacks ||= this.#rollingBack.has(ctx);
+        this.#rollingBack.add(ctx);
+        const rollback = ctx.rollback();
+        const end = () => this.#rollingBack.delete(ctx);
+        // A further await would change the order of the calls.
+        rollback.then(end, end);
+        await rollback;
         for (const { number, isLost } of held)
           (isLost ? this.#evidence.rolledBackLost : this.#evidence.rolledBack).add(number);
       }

@@ -82,8 +82,8 @@ async function play(plan: Plan, level: number): Promise<Evidence> {
   await stopNode(node);
   for (const run of written.old) if (written.new.has(run)) evidence.count("shared");
   // The other version may have continued the run before the operator saw it blocked.
-  for (const { message } of evidence.reports)
-    if (message.includes("history has")) evidence.violate("a run is blocked", message);
+  for (const { id, message } of evidence.reports)
+    if (message.includes("history has")) evidence.judgeBlocked(id, message);
   return evidence;
 }
 
