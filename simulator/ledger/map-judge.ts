@@ -161,9 +161,12 @@ function asksForFailedItems({ id, only, from, before }: Retry, { step }: SeenMap
 
 /** The code checks how many items it has begun. This checks the requests, so it holds after a retry. */
 function judgeConcurrency(evidence: Evidence, requests: readonly Request[]): void {
-  // An open task or child goes on if a retry sets its item aside, as after a changed list.
+  // An open task or child goes on if a retry loads the list again, which may set its item aside.
+  const reloads = evidence.retries.filter(({ listed }) =>
+    listed.some((entry) => entry.effect === "repeat" && nameInCode(entry).startsWith("load")),
+  );
   const isSetAside = ({ order: { call, path } }: Request): boolean =>
-    evidence.retries.some(({ listed }) =>
+    reloads.some(({ listed }) =>
       listed.some(
         (entry) =>
           entry.state === "open" &&

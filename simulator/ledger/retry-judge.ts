@@ -69,12 +69,22 @@ function judgeAttempts(evidence: Evidence, { requests }: Ledger): void {
         each.at <= request.at &&
         retriesBetween(evidence, each, request).length === 0,
     );
-    // Going back takes effect only once the open children have ended, and may then renew the attempts.
     const last = evidence.retries.findLast(({ at }) => at < request.at);
-    const isLate = last?.listed.some(({ type, state }) => type === "child" && state === "open");
-    if (length > attempts * (isLate && last?.from !== undefined ? 2 : 1))
+    if (length > attempts * (last !== undefined && mayRepeatLater(last, call) ? 2 : 1))
       evidence.violate("a call gets too many attempts", callText(call));
   }
+}
+
+/**
+ * Going back takes effect once the open children that it repeats have ended. An open task of the run
+ * goes on meanwhile, and is repeated if it has failed by then.
+ */
+function mayRepeatLater({ id, from, listed, before }: Retry, call: CallId): boolean {
+  const isOpenTask =
+    call.type === "task" && call.id === id && stepOf(before, call)?.state === "waiting";
+  const isAwaited = ({ type, state, effect }: RetriedCall): boolean =>
+    type === "child" && state === "open" && effect.startsWith("repeat");
+  return isOpenTask && from !== undefined && listed.some(isAwaited);
 }
 
 /** A service may use a UUID in place of the key. Only a repeat of an earlier call may change it. */

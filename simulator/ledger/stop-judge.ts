@@ -129,8 +129,10 @@ function reportOf(
       (each) => each.id === id && each.message.includes(`${type} "${name}" (a retry has set it`),
     );
   if (calls.some(isSetAside)) return "set aside";
-  const isLate = ({ type, name }: CallId): boolean =>
-    texts.some(({ message }) => message.includes(`${type} "${name}" (its item had failed`));
+  const isLate = ({ id, type, name }: CallId): boolean =>
+    texts.some(
+      (each) => each.id === id && each.message.includes(`${type} "${name}" (its item had failed`),
+    );
   if (stop.what === "a rollback" && calls.slice(0, 1).some(isLate)) return "a late rollback";
   const isNamed = ({ type, name }: CallId): boolean =>
     type === "child" && stop.error?.includes(`child "${name}" (`) === true;
