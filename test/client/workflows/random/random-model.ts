@@ -69,6 +69,8 @@ export class Model {
   #failedChildren: ModelCall[] = [];
   /** For each step: its announced attempts that did not fail by themselves. */
   readonly #unfinished = new Map<string, number>();
+  /** The keys of the steps that have thrown before rules 3, whatever their scope was then. */
+  readonly #thrown = new Set<string>();
   eventsCount = 0;
   #hasReturned = false;
   #hasRules3 = false;
@@ -94,10 +96,14 @@ export class Model {
     this.#hasRules3 ||= event.rules === 3;
     if (event.event === "started" && event.lost === undefined) add(event.call, 1);
     if (event.event === "rewind" || event.event === "renew")
-      for (const key of event.renews) this.#unfinished.delete(key);
+      for (const key of event.renews) {
+        this.#unfinished.delete(key);
+        this.#thrown.delete(key);
+      }
     if (event.event !== "attempt" && event.event !== "error") return;
     const key = `${event.type} ${event.occurrence} ${event.name}`;
     add(key, event.isUnfinished || (this.#unfinished.get(key) ?? 0) > 1 ? Infinity : -1);
+    if (!this.#hasRules3 && event.error.name !== "FatalError") this.#thrown.add(key);
   }
 
   /** Returns the call that the event belongs to. */
@@ -379,8 +385,10 @@ export class Model {
 
   #abandon(call: ModelCall, error: Error | undefined): void {
     this.open.delete(call);
-    const isUnfinished =
-      (this.#unfinished.get(call.key) ?? 0) > 0 && call.events.at(-1)?.event !== "done";
+    // After going back, the key may have been that of another call with the same name.
+    const isInDoubt =
+      (this.#unfinished.get(call.key) ?? 0) > 0 || (this.#hasRules3 && this.#thrown.has(call.key));
+    const isUnfinished = isInDoubt && call.events.at(-1)?.event !== "done";
     if (call.type === "step" && "undo" in call.leaf && call.scope.undoesUnfinished && isUnfinished)
       this.#undoable.push(call);
     if (error !== undefined && (call.type === "undo" || !this.#hasReturned)) call.reject(error);

@@ -15,7 +15,7 @@ import {
   type Play,
   workerFaults,
 } from "./random-play.ts";
-import { type Program, randomProgram } from "./random-program.ts";
+import { forGood, type Program, randomProgram, type Step } from "./random-program.ts";
 import { playRound } from "./random-round.ts";
 import { byRound } from "../../../support/round.ts";
 
@@ -74,6 +74,28 @@ test("a cancel after going back reaches a failed child that the code has not sta
     { is: "child", name: "a", body: { is: "throw" } },
   ];
   await playRound((play) => playSeed(2, play, { is: "sequence", of: calls }, [0]));
+});
+
+suite("calls that share a name, after going back", () => {
+  const first: Program = { is: "step", name: "b", ms: 0, fails: 0 };
+  const wait: Program = { is: "waitFor", names: ["x"] };
+  const sleep = (ms: number): Program => ({ is: "sleep", ms });
+  const sequence = (...of: Program[]): Program => ({ is: "sequence", of });
+  const caught = (...of: Program[]): Program => ({ is: "catch", of });
+  const playWith = (program: Program, script: Plan["script"]) =>
+    playRound((play) => play({ program, script, backs: [0], atWrites: new Map(), gapMs: 0 }));
+
+  test("a stop undoes the key of a step that has thrown, when another step has taken its number", async () => {
+    const throwing: Program = { is: "step", name: "a", ms: 10, fails: forGood };
+    const late: Step = { is: "step", name: "a", ms: 0, fails: 0, undo: { ms: 0, fails: 0 } };
+    const body: Program = {
+      is: "all",
+      of: [sequence({ ...late, name: "c" }, wait, { is: "throw" }), caught(sleep(3_000), late)],
+    };
+    const scope: Program = { is: "scope", name: "a", undoUnfinished: true, body };
+    const branches = [caught(scope, sleep(300)), caught(sequence(sleep(30), throwing), sleep(0))];
+    await playWith(sequence(first, { is: "all", of: branches }), [[90, "signal x"]]);
+  });
 });
 
 suite("workflows that are interrupted at a rare moment", () => {
