@@ -2,7 +2,13 @@
 import assert from "node:assert/strict";
 import { isDeepStrictEqual } from "node:util";
 import { must } from "../../../../src/base/assert.ts";
-import type { CallEvent, HistoryEvent } from "../../../../src/protocol/workflow-history.ts";
+import {
+  type CallEvent,
+  type CallName,
+  type HistoryEvent,
+  keyOfCall,
+  labelOfCall,
+} from "../../../../src/protocol/workflow-history.ts";
 import { Model, type ModelCall } from "./random-model.ts";
 import type { Input } from "./random-program.ts";
 
@@ -50,6 +56,8 @@ export interface Run {
   readonly id: string;
   readonly lives: Life[];
   readonly signals: SentSignal[];
+  /** What `onError` has received about the calls that a retry has matched or set aside. */
+  readonly reports: string[];
   /** The node has acknowledged a cancel. */
   isCancelled: boolean;
 }
@@ -64,8 +72,9 @@ export async function checkRuns(
   const tasks = new Map<string, (number | undefined)[]>();
   const keys = new Set<string>();
   const keyed = new Set<string>();
-  for (const [name, { id, lives, signals }] of runs) {
+  for (const [name, { id, lives, signals, reports }] of runs) {
     const unused = [...signals];
+    const reportable = new Set<string>();
     for (const [restarts, life] of lives.entries()) {
       checkKeysAfterRewinds(life);
       for (const { type, path, key: own, at, ends, stamp } of life.starts) {
@@ -85,7 +94,9 @@ export async function checkRuns(
       const former = new Map<string, ModelCall>();
       const counts = new Map<string, number | undefined>();
       for (const ends of life.ends.keys()) {
-        for (const { type, path, events } of await checkPass(life, ends, { calls, former }, runs)) {
+        const made = await checkPass(life, ends, { calls, former }, runs);
+        for (const text of reportableAt(life, ends, made)) reportable.add(text);
+        for (const { type, path, events } of made) {
           const outcome = events.at(-1)?.event;
           const count = outcome === undefined ? undefined : Number(outcome === "done");
           if (type === "atomic") counts.set(path, count);
@@ -120,8 +131,31 @@ export async function checkRuns(
           );
         }
     }
+    for (const report of reports) {
+      const named = report.match(/\w+ "[^"]+" (\(a retry has set it aside\)|by its name)/g) ?? [];
+      assert.ok(named.length > 0 && named.every((text) => reportable.has(text)), report);
+    }
   }
   return tasks;
+}
+
+/**
+ * The calls that a report may name at this end, in its words. One is set aside if a retry has skipped
+ * its events, and it has no result now. A name is doubtful if a retry has kept its first call, and the
+ * code has made a second one.
+ */
+function reportableAt(life: Life, ends: number, made: readonly ModelCall[]): string[] {
+  const events = life.events.slice(0, must(life.ends[ends]).at);
+  const callsAt = (places: readonly number[]): CallEvent[] =>
+    places.map((place) => must(events[place])).filter((event) => "type" in event);
+  const madeAs = (name: CallName) => made.find(({ key }) => key === keyOfCall(name));
+  const setAside = callsAt(events.flatMap((event) => ("skips" in event ? event.skips : [])))
+    .filter((event) => madeAs(event)?.events.at(-1)?.event !== "done")
+    .map((event) => `${event.type} "${labelOfCall(event)}" (a retry has set it aside)`);
+  const doubtful = callsAt(events.flatMap((event) => ("keeps" in event && event.keeps) || []))
+    .filter((event) => event.occurrence === 1 && madeAs({ ...event, occurrence: 2 }))
+    .map(({ type, name }) => `${type} "${name}" by its name`);
+  return [...setAside, ...doubtful];
 }
 
 /** The places that going back has skipped, within the first `length` events. */
@@ -223,6 +257,9 @@ async function checkPass(
   }
   for (const call of model.calls) former.set(call.key, call);
   if (end.next === "rewind") return model.calls;
+  const [, matched] = /^a retry has matched (.* by its name)/.exec(end.data ?? "") ?? [];
+  // The worker has ended the code, so the model has no outcome.
+  if (reportableAt(life, ends, model.calls).includes(matched ?? "")) return model.calls;
   assert.deepEqual(
     withoutLeftovers(end),
     model.end && withoutLeftovers(model.end),

@@ -88,7 +88,9 @@ const playMaxMs = 60_000;
 const writesMaxCount = 2_000;
 /** The errors that a worker may report: a program's own failures, and the loss of a run. */
 const expectedReport =
-  /p[.\d]* (fails|throws)|NOQUEUE|FENCED|NOSESSION|was cancelled|given up|its timeout|its former key|may have acted without returning|has ended after a retry/;
+  /p[.\d]* (fails|throws)|NOQUEUE|FENCED|NOSESSION|was cancelled|given up|its timeout|its former key|may have acted without returning/;
+/** The reports about retries, which the oracle compares with the histories. */
+const retryReport = /^the run has ended after a retry|^a retry has matched/;
 
 export class Play {
   readonly runs = new Map<string, Run>();
@@ -277,9 +279,10 @@ export class Play {
         ),
     });
     this.processes.push(process);
-    const onError = (error: unknown): void => {
+    const onError = (error: unknown, run?: { id: string }): void => {
       const { code, message } = error as TrubaError;
-      if (!expectedReport.test(`${code} ${message}`)) this.#problems.push(error);
+      if (retryReport.test(message)) this.#run(must(run).id).reports.push(message);
+      else if (!expectedReport.test(`${code} ${message}`)) this.#problems.push(error);
     };
     const runs = new Truba(
       process.channel,
@@ -490,7 +493,13 @@ export class Play {
   }
 
   #run(id: string): Run {
-    const run = this.runs.get(id) ?? { id, lives: [], signals: [], isCancelled: false };
+    const run = this.runs.get(id) ?? {
+      id,
+      lives: [],
+      signals: [],
+      reports: [],
+      isCancelled: false,
+    };
     this.runs.set(id, run);
     return run;
   }

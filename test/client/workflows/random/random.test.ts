@@ -96,6 +96,13 @@ suite("calls that share a name, after going back", () => {
     const branches = [caught(scope, sleep(300)), caught(sequence(sleep(30), throwing), sleep(0))];
     await playWith(sequence(first, { is: "all", of: branches }), [[90, "signal x"]]);
   });
+
+  test("a run fails if its code makes a second call with the name of a kept one", async () => {
+    const task: Program = { is: "task", name: "a", queue: "near", ms: 150, fails: 0 };
+    const scope: Program = { is: "scope", name: "a", body: sequence(first, sleep(30)) };
+    const program = sequence({ is: "all", of: [scope, sequence(wait, task)] }, task);
+    await playWith(program, [[10, "signal x"]]);
+  });
 });
 
 suite("workflows that are interrupted at a rare moment", () => {
