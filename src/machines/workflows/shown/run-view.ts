@@ -14,12 +14,7 @@ import { lostUndosOf } from "../retry/lost-undos.ts";
 import type { RunRow } from "../run-row.ts";
 import { type StepsSource, stepsOf } from "../run-steps.ts";
 import { stands, stateOfItem } from "./item-states.ts";
-import {
-  type RecordedItem,
-  type RecordedMap,
-  type ShownHistory,
-  grouped,
-} from "./shown-history.ts";
+import { type RecordedItem, type RecordedMap, type ShownHistory } from "./shown-history.ts";
 
 type MapName = Pick<RequestOf<"workflow.items">, "workflow" | "id" | "map">;
 
@@ -100,7 +95,7 @@ export class RunView {
 
   #withItems(step: RunStep): RunStep {
     const map = must(this.#history.maps.get(step.name));
-    const byState = grouped([...map.items.keys()], (at) => this.#stateOf(must(map.items[at])));
+    const byState = Map.groupBy(map.items.keys(), (at) => this.#stateOf(must(map.items[at])));
     const counts = Object.fromEntries([...byState].map(([state, { length }]) => [state, length]));
     const first = (...states: ItemState[]): ItemInfo[] =>
       states
@@ -154,7 +149,9 @@ export class RunView {
     const lost = history.memo("lostUndos", `${history.renewalsCount} ${isOver}`, () =>
       readableLostUndos(history, isOver).map((call) => ({ call, item: history.ownerOf(call) })),
     );
-    const byMap = grouped(lost, ({ item }) => (item === owner ? "own" : mapAround(item, owner)));
+    const byMap = Map.groupBy(lost, ({ item }) =>
+      item === owner ? "own" : mapAround(item, owner),
+    );
     const calls = [...byMap].flatMap(([map, group]): CallName[] => {
       if (map === undefined) return [];
       return map !== "own" && group.length > limits.mapLostUndosMaxCount

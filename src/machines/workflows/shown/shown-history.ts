@@ -240,7 +240,9 @@ export class ShownHistory {
       const map = this.#mapByKey.get(key);
       if (map !== undefined) map.stop = place;
     }
-    for (const [owner, dropped] of grouped(event.dropped, (key) => this.ownerOf(callOfKey(key))))
+    for (const [owner, dropped] of Map.groupBy(event.dropped, (key) =>
+      this.ownerOf(callOfKey(key)),
+    ))
       this.#share(owner, { place, event: { ...event, dropped } });
   }
 
@@ -250,23 +252,14 @@ export class ShownHistory {
       if (call === undefined || this.#mapByKey.has(call.scope ?? "")) return false;
       return this.order.keptOf(keyOfCall(call)).length === 0;
     };
-    for (const [owner, skips] of grouped(event.skips.filter(isRepeated), (at) => this.#owners[at]))
+    for (const [owner, skips] of Map.groupBy(
+      event.skips.filter(isRepeated),
+      (at) => this.#owners[at],
+    ))
       this.#share(owner, { place, event: { ...event, skips } });
   }
 
   #share(owner: Owner, share: PlacedEvent): void {
     if (this.#shares.get(owner)?.push(share) === undefined) this.#shares.set(owner, [share]);
   }
-}
-
-export function grouped<Key, Value>(
-  values: readonly Value[],
-  keyOf: (value: Value) => Key,
-): Map<Key, Value[]> {
-  const groups = new Map<Key, Value[]>();
-  for (const value of values) {
-    const key = keyOf(value);
-    if (groups.get(key)?.push(value) === undefined) groups.set(key, [value]);
-  }
-  return groups;
 }

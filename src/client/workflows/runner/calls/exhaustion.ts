@@ -61,6 +61,11 @@ export class ExhaustedCalls {
   }
 }
 
+/** Whether this is the error of a call, or its last attempt. */
+export function isLastFailure(event: CallEvent): boolean {
+  return event.event === "error" || "isLast" in event;
+}
+
 /** Turns the failure that ends a call into its last attempt. */
 export function lastAttempt<Failure extends { readonly error: RecordedError }>(
   failure: Failure,

@@ -32,6 +32,7 @@ import { awaitOutsideStep, Blocked, type End, NewerRun, type Replay } from "../r
 import type { RunKeys } from "../calls/run-keys.ts";
 import { keptWithUndo, setAsideIn } from "../retry/set-aside.ts";
 import { cancelRun, graceFields } from "../stops/stops.ts";
+import { isLastFailure } from "../calls/exhaustion.ts";
 import { givenUpError, stopTask } from "../calls/tasks.ts";
 import type { TurnEnd, Turns } from "../history/turns.ts";
 import { checkValueSize } from "../../value-size.ts";
@@ -328,10 +329,7 @@ function lateFailure(host: DeliveryHost, session: string, replay: Replay): () =>
 }
 
 function isFailedWork(event: HistoryEvent): boolean {
-  return (
-    (event.event === "error" || "isLast" in event) &&
-    (event.type === "step" || event.type === "task")
-  );
+  return "type" in event && ["step", "task"].includes(event.type) && isLastFailure(event);
 }
 
 /** Version 0.5.0 did not record whether a step has an undo. */

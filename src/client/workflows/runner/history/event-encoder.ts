@@ -13,6 +13,7 @@ import type { Caller } from "../../../caller.ts";
 import { pooledBytes } from "../../../values.ts";
 import { type Call, hasUndo } from "../calls/call-tree.ts";
 import { shortError } from "../calls/recorded-error.ts";
+import { isLastFailure } from "../calls/exhaustion.ts";
 import type { Replay } from "../replay/replay.ts";
 import type { HistorySpace } from "./history-space.ts";
 import { needsRules3 } from "./rules.ts";
@@ -137,10 +138,6 @@ function baseOf({ type, scope, inner = scope, places }: Call): number | undefine
   return start === undefined || (inner.item === inner && type === "scope")
     ? start
     : (places.at(-1) ?? start);
-}
-
-function isLastFailure(event: CallEvent): boolean {
-  return event.event === "error" || "isLast" in event;
 }
 
 function entryOf(event: HistoryEvent, value?: string): Entry {

@@ -164,6 +164,11 @@ export class Replay implements ContextHost {
     return this.end?.isAbrupt === true && isExhausted(this.end.value);
   }
 
+  /** A failed run undoes nothing, but a scope that has begun to stop completes that. */
+  mayRunUndo({ scope }: Call): boolean {
+    return this.end?.next !== "failed" || scope.path.some(({ isEnding }) => isEnding);
+  }
+
   /** Runs the code, feeds it the history and returns the events. Rejects with {@link Blocked}. */
   async run(
     records: readonly Uint8Array[],

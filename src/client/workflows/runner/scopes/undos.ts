@@ -9,6 +9,7 @@ import {
 } from "../../../../protocol/workflow-history.ts";
 import type { Call, CallTree, Scope } from "../calls/call-tree.ts";
 import type { Ask, ChildAsk } from "../calls/asks.ts";
+import { isLastFailure } from "../calls/exhaustion.ts";
 import type { StepContext } from "../../context.ts";
 import { DoubtfulCalls } from "./doubtful-calls.ts";
 import { TaskPushes } from "./task-pushes.ts";
@@ -73,7 +74,7 @@ export class Undos {
     this.#hasRules3 ||= event.rules === 3;
     if (event.event === "cancel" && this.#hasRules3)
       for (const call of this.#overlooked.splice(0)) this.#push(call, undefined, call);
-    const hasUndoFailed = (event.event === "error" || "isLast" in event) && event.type === "undo";
+    const hasUndoFailed = "type" in event && event.type === "undo" && isLastFailure(event);
     if (event.event === "cancel" || hasUndoFailed) this.#round++;
     if (event.event === "started" && event.lost !== undefined)
       this.#losses.set(event.call, event.lost);

@@ -4,7 +4,7 @@
  * the stopped run reaches any depth. The parent occupies no worker while it waits.
  */
 import { TrubaError } from "../../../../base/errors.ts";
-import { isExhausted } from "../../../../protocol/exhausted-runs.ts";
+import { isExhausted, isRunRefusal } from "../../../../protocol/exhausted-runs.ts";
 import type { RecordedError } from "../../../../protocol/workflow-history.ts";
 import { isOpenRun, type RunSignal } from "../../../../protocol/verbs/workflow-fields.ts";
 import type { Caller } from "../../../caller.ts";
@@ -40,12 +40,10 @@ export class ChildUndos {
 
   /** Returns whether anything has changed. */
   async advance(): Promise<boolean> {
-    const { calls, end, exhausted } = this.#parts.replay;
-    for (const call of calls.index.undos.list()) {
-      if (!("child" in call) || exhausted.has(call)) continue;
-      // A failed run undoes nothing, but a scope that has begun to stop completes that.
-      if (end?.next === "failed" && !call.scope.path.some(({ isEnding }) => isEnding))
-        this.#waiting.delete(call);
+    const { replay } = this.#parts;
+    for (const call of replay.calls.index.undos.list()) {
+      if (!("child" in call) || replay.exhausted.has(call)) continue;
+      if (!replay.mayRunUndo(call)) this.#waiting.delete(call);
       else if (await this.#advance(call)) return true;
     }
     return false;
@@ -88,6 +86,6 @@ export class ChildUndos {
 
 /** An operator, or the previous worker, may have retried or removed the child already. */
 function ignoreRefusal(error: unknown): undefined {
-  if (error instanceof TrubaError && (error.code === "RUNSTATE" || error.code === "NORUN")) return;
+  if (error instanceof TrubaError && isRunRefusal(error.code)) return;
   throw error;
 }

@@ -46,11 +46,9 @@ export class DueWork {
 
   readonly #isPending = (call: Call): boolean => {
     const { replay, turns, steps, gate } = this.#parts;
-    const { end, exhausted } = replay;
-    if (call.state !== "active" || steps.running.has(call) || exhausted.has(call)) return false;
-    // A failed run undoes nothing, but a scope that has begun to stop completes that.
-    if (call.type === "undo")
-      return end?.next !== "failed" || call.scope.path.some(({ isEnding }) => isEnding);
+    if (call.state !== "active" || steps.running.has(call) || replay.exhausted.has(call))
+      return false;
+    if (call.type === "undo") return replay.mayRunUndo(call);
     const isCancelling = turns.cancelRequest !== undefined;
     return gate.mayBegin(call) && !isCancelling && stopperOf(call) === undefined;
   };

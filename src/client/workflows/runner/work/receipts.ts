@@ -59,13 +59,10 @@ export class Receipts {
     assert(!turns.hasUnwritten, "a receipt expires while a record is unwritten");
     // The expiry must count from a time at which the records were written.
     while (turns.isStale) await turns.flush();
-    const bySlot = new Map<number, AnyRequest[]>();
-    for (const receipt of receipts) {
-      const requests = bySlot.get(receipt.slot) ?? [];
-      requests.push(this.#request(receipt, "expire"));
-      bySlot.set(receipt.slot, requests);
-    }
-    await Promise.all([...bySlot.values()].map((requests) => this.#send(requests)));
+    const bySlot = [...Map.groupBy(receipts, ({ slot }) => slot).values()];
+    await Promise.all(
+      bySlot.map((some) => this.#send(some.map((each) => this.#request(each, "expire")))),
+    );
   }
 
   /** The previous worker may have stopped right after its last write, whose records have one time. */
