@@ -11,6 +11,11 @@ import { FatalError } from "../../src/index.ts";
 import { bookingCode, correctedIds } from "../../test/client/workflows/stored-corrections.ts";
 import { laterIds } from "../../test/client/workflows/stored-maps-and-questions.ts";
 import {
+  downFor,
+  exhaustedCount,
+  outageIds,
+} from "../../test/client/workflows/stored-outages-and-batches.ts";
+import {
   type StoredRun,
   questions,
   rareSample,
@@ -78,6 +83,23 @@ for (const id of ["repeated-item", "rewound-map"]) await runs.signal(id, "approv
 await world.clock.advance("1m");
 for (const id of laterIds) assert.equal((await runs.get(id)).state, "done", id);
 ids.push(...laterIds);
+
+const [pay, mail] = [downFor(1, [], "paid"), downFor(1, [], "mailed")];
+db.workflows("payment", { onExhausted: "fail" }).work({ onError() {} }, (ctx) =>
+  ctx.step("pay", pay, { attempts: 1 }),
+);
+await db.queue("outage").create();
+db.queue("outage").work({ onError() {} }, () => void mail());
+for (const id of outageIds) await runs.start({ sku: "pear" }, { id });
+await asking.signal("signalled-item", "sign/bob/approved", "bob");
+await runs.signal("signalled-item", "approved", "ann");
+for (let count = 0; count < exhaustedCount; count++) {
+  await world.clock.advance("10m");
+  assert.equal((await runs.retryExhausted()).retried.length, 1);
+}
+await world.clock.advance("1m");
+for (const id of outageIds) assert.equal((await runs.get(id)).state, "done", id);
+ids.push(...outageIds);
 
 // The signal arrives while there is no worker, so the code receives it late.
 await worker.stop();

@@ -224,6 +224,23 @@ export const runScenes: Readonly<Record<string, Scene>> = {
     log.call("workflow.turn", { ...take(log, "s"), next: "done" });
     log.call("workflow.signal", signal);
   },
+  "exhausted runs in a group"(log) {
+    const data = '{"name":"TrubaError","message":"503","code":"EXHAUSTED"}';
+    const exhaust = (held: ReturnType<typeof take>) =>
+      log.call("workflow.turn", { ...held, ...failed, data });
+    const first = begin(log, "{g}1", { group: "g" });
+    for (const id of ["{g}2", "{g}3"]) log.call("workflow.start", { ...named(id), group: "g" });
+    exhaust(first);
+    log.call("workflow.retry", named("{g}1"));
+    // Below that level the turn has passed on.
+    log.needLevel(5);
+    exhaust(take(log, "{g}1"));
+    log.call("workflow.cancel", named("{g}1"));
+    log.call("workflow.turn", { ...take(log, "{g}1"), next: "cancelled" });
+    exhaust(take(log, "{g}2"));
+    log.call("workflow.remove", named("{g}2"));
+    take(log, "{g}3");
+  },
   "events of runs, and going back"(log) {
     const held = begin(log, "r");
     const running = '[{"type":"step","name":"a","attempt":1,"startedAtMs":5}]';

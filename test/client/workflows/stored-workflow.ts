@@ -8,6 +8,7 @@ import { LocalChannel } from "../../../src/node/local-channel.ts";
 import { RequestsWorld } from "../../node/requests/requests-world.ts";
 import { correctedCode, correctedIds } from "./stored-corrections.ts";
 import { laterCode, laterIds } from "./stored-maps-and-questions.ts";
+import { outageCode, outageIds } from "./stored-outages-and-batches.ts";
 
 export const sample = workflow("sample", {
   signals: {
@@ -95,6 +96,8 @@ export function sampleCode(ran: string[]): WorkflowFunction {
     if (corrected !== undefined) return correctedCode(ran)[corrected](ctx, input);
     const later = laterIds.find((id) => id === ctx.id);
     if (later !== undefined) return laterCode(ran)[later](ctx, input);
+    const outage = outageIds.find((id) => id === ctx.id);
+    if (outage !== undefined) return outageCode(ran)[outage](ctx, input);
     if (ctx.id === "rare") return rare(ctx, input);
     if (ctx.id === "rewound") return queued(ctx, input);
     if (ctx.id === "scoped") return scoped(ctx, input);

@@ -131,6 +131,14 @@ async function expectAnswer(runs: Workflows, id: string): Promise<void> {
   assert.equal(await ask(runs, id), "7: reply by today");
 }
 
+const people = ["ann", "bob", "cy"];
+
+/** The release uses up the only attempt. */
+const charge = (ctx: WorkflowContext, { failing }: Tools) =>
+  ctx.step("charge", failing("charge", "once"), { attempts: 1, onExhausted: "fail" });
+
+const retryExhausted: Action = (runs) => runs.retryExhausted();
+
 export const situations: Readonly<Record<string, Situation>> = {
   unstarted: { worker: "absent", state: "running", left: ["before", "after"] },
   "in-step": {
@@ -427,6 +435,67 @@ export const situations: Readonly<Record<string, Situation>> = {
     resume: expectAnswer,
     left: ["reply", "after"],
     value: "7: reply by today",
+  },
+  exhausted: {
+    level: 5,
+    middle: charge,
+    state: "failed",
+    resume: retryExhausted,
+    left: ["charge", "after"],
+    value: "charge by today",
+  },
+  "with-exhausted-child": {
+    level: 5,
+    middle: (ctx) => ctx.child("child", `${ctx.id}.exhausted`),
+    state: "failed",
+    resume: retryExhausted,
+    left: ["after"],
+    value: ["before by release", "charge by today", "after by today"],
+  },
+  "behind-exhausted": {
+    level: 5,
+    async start(runs, id) {
+      for (const each of [aheadOf(id), id]) await runs.start(undefined, { id: each, group: id });
+      await assert.rejects(runs.result(aheadOf(id)));
+    },
+    middle: charge,
+    state: "waiting",
+    async resume(runs, id) {
+      assert.equal((await runs.get(id)).waitsFor, "group");
+      await runs.retryExhausted();
+    },
+    left: ["before", "charge", "after"],
+    value: "charge by today",
+  },
+  "after-batches": {
+    level: 5,
+    async start(runs, id, db) {
+      await db.queue(answersOf(`${id}-batch`)).create();
+      await runs.start(undefined, { id });
+    },
+    async middle(run, { work }) {
+      await run.map("book", people, (ctx, name) =>
+        ctx.atomic("entry", (group) => group.records().set(`${name} of ${run.id}`, work(name)())),
+      );
+      return run.map("ask", people, async (ctx, name) =>
+        Buffer.from(await ctx.task("ask", answersOf(`${run.id}-batch`), name)).toString(),
+      );
+    },
+    state: "waiting",
+    async resume(_runs, id, db) {
+      for (const _ of people) await answer(db, `${id}-batch`, "today");
+    },
+    left: ["after"],
+    value: people.map((name) => `${name} by today`),
+  },
+  "signalled-item": {
+    level: 5,
+    middle: (run) => run.map("sign", ["ann", "bob"], { key: String }, wait),
+    withoutWorker: (runs, id) => runs.signal(id, "sign/bob/go", "bob"),
+    state: "running",
+    resume: signal,
+    left: ["after"],
+    value: ["ann", "bob"],
   },
 };
 
