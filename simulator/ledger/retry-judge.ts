@@ -82,9 +82,11 @@ function judgeAttempts(evidence: Evidence, { requests }: Ledger): void {
 function mayRepeatLater({ id, from, listed, before }: Retry, call: CallId): boolean {
   const isOpenTask =
     call.type === "task" && call.id === id && stepOf(before, call)?.state === "waiting";
-  const isAwaited = ({ type, state, effect }: RetriedCall): boolean =>
-    type === "child" && state === "open" && effect.startsWith("repeat");
-  return isOpenTask && from !== undefined && listed.some(isAwaited);
+  const awaitsChild = listed.some(
+    ({ type, state, effect }) =>
+      type === "child" && state === "open" && effect.startsWith("repeat"),
+  );
+  return isOpenTask && from !== undefined && awaitsChild;
 }
 
 /** A service may use a UUID in place of the key. Only a repeat of an earlier call may change it. */

@@ -76,14 +76,15 @@ test("a cancel after going back reaches a failed child that the code has not sta
   await playRound((play) => playSeed(2, play, { is: "sequence", of: calls }, [0]));
 });
 
+const sleep = (ms: number): Program => ({ is: "sleep", ms });
+const sequence = (...of: Program[]): Program => ({ is: "sequence", of });
+const caught = (...of: Program[]): Program => ({ is: "catch", of });
+const playGoingBack = (program: Program, script: Plan["script"]) =>
+  playRound((play) => play({ program, script, backs: [0], atWrites: new Map(), gapMs: 0 }));
+
 suite("calls that share a name, after going back", () => {
   const first: Program = { is: "step", name: "b", ms: 0, fails: 0 };
   const wait: Program = { is: "waitFor", names: ["x"] };
-  const sleep = (ms: number): Program => ({ is: "sleep", ms });
-  const sequence = (...of: Program[]): Program => ({ is: "sequence", of });
-  const caught = (...of: Program[]): Program => ({ is: "catch", of });
-  const playWith = (program: Program, script: Plan["script"]) =>
-    playRound((play) => play({ program, script, backs: [0], atWrites: new Map(), gapMs: 0 }));
 
   test("a stop undoes the key of a step that has thrown, when another step has taken its number", async () => {
     const throwing: Program = { is: "step", name: "a", ms: 10, fails: forGood };
@@ -94,14 +95,14 @@ suite("calls that share a name, after going back", () => {
     };
     const scope: Program = { is: "scope", name: "a", undoUnfinished: true, body };
     const branches = [caught(scope, sleep(300)), caught(sequence(sleep(30), throwing), sleep(0))];
-    await playWith(sequence(first, { is: "all", of: branches }), [[90, "signal x"]]);
+    await playGoingBack(sequence(first, { is: "all", of: branches }), [[90, "signal x"]]);
   });
 
   test("a run fails if its code makes a second call with the name of a kept one", async () => {
     const task: Program = { is: "task", name: "a", queue: "near", ms: 150, fails: 0 };
     const scope: Program = { is: "scope", name: "a", body: sequence(first, sleep(30)) };
     const program = sequence({ is: "all", of: [scope, sequence(wait, task)] }, task);
-    await playWith(program, [[10, "signal x"]]);
+    await playGoingBack(program, [[10, "signal x"]]);
   });
 });
 
