@@ -323,9 +323,10 @@ function checkUndone(
     if (type === "task")
       assert.notEqual(call.events.at(-1)?.event, "begun", `the task ${path} outlives its stop`);
     if (type === "undo" || !("undo" in leaf)) continue;
-    const undos = model.calls.filter(
-      (each) => each.type === "undo" && each.path === path && isDone(each),
-    );
+    // A call that a cancel has adopted shares its path with the one that the code makes afterwards.
+    const undos = model.calls
+      .filter((each) => each.type === "undo" && each.path === path && isDone(each))
+      .filter(({ occurrence }) => occurrence === call.occurrence);
     const hasActed = life.starts.some(
       (start) =>
         start.type === "step" &&

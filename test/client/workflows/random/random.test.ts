@@ -82,6 +82,13 @@ const caught = (...of: Program[]): Program => ({ is: "catch", of });
 const playGoingBack = (program: Program, script: Plan["script"]) =>
   playRound((play) => play({ program, script, backs: [0], atWrites: new Map(), gapMs: 0 }));
 
+test("a cancel undoes a set-aside task once, although the code then makes that call again", async () => {
+  const task: Program = { is: "task", name: "a", queue: "near", ms: 150, fails: 0 };
+  const undoable = { ...task, undo: { ms: 0, fails: 0 } };
+  const program = sequence({ is: "allSettled", of: [sleep(70)] }, undoable);
+  await playGoingBack(program, [[120, "cancel"]]);
+});
+
 suite("calls that share a name, after going back", () => {
   const first: Program = { is: "step", name: "b", ms: 0, fails: 0 };
   const wait: Program = { is: "waitFor", names: ["x"] };
