@@ -32,6 +32,8 @@ export function judgeRefusal(evidence: Evidence, retry: Retry, refusal: string):
   const { id, only, before } = retry;
   const parts = partsOf(evidence.plan.program);
   if (before.get(id)?.state !== "failed" || hasStopped(before) || !retry.hasExactTimes) return;
+  const hasGoneBack = evidence.retries.some((each) => each.id !== id && each.from !== undefined);
+  if (hasGoneBack && refusal.includes("cannot be retried alone")) return;
   const maps = mapsOf(evidence, retry);
   if (!maps.some((map) => asksForFailedItems(retry, map))) return;
   const mayHaveReason =

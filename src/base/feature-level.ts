@@ -178,6 +178,8 @@ export const featureLevels = {
   batchedCalls: 5,
   /** A run that `onExhausted: "fail"` has failed keeps the turn of its group. */
   exhaustedTurns: 5,
+  /** A failed child cannot be retried alone while its parent has gone back past its start. */
+  replaceableChildren: 5,
   /** `queue.update`. */
   taskUpdates: 5,
   /** `queue.retry`. */

@@ -169,6 +169,11 @@ const refusals = {
     text: (refusal: string, child: string): string =>
       `${rewordedText(refusal)}; a retry with only would repeat the finished steps of the cancelled or removed child ${JSON.stringify(child)}, so it is accepted only ${remedyPhrases.force}`,
   },
+  replaceableChild: {
+    code: "RUNSTATE",
+    text: (workflow: string, id: string, parent: { workflow: string; id: string }) =>
+      `${runText({ workflow, id })} cannot be retried alone: ${runText(parent)} has gone back, and may start it with another input; let that run go on, which resumes or replaces the child`,
+  },
   rewindState: {
     code: "RUNSTATE",
     text: (workflow: string, id: string, state: string) =>

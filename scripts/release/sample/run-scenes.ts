@@ -329,6 +329,7 @@ export const runScenes: Readonly<Record<string, Scene>> = {
     retry();
     log.call("workflow.turn", { ...again(), records: [begun], ...failed });
     retry({ from: "c" });
+    if (log.level >= 5) log.once(log.operation("workflow.retry", child));
     log.call("workflow.start", { ...child, parent: held.session, input: "1" });
     log.call("workflow.turn", { ...again(child.id), next: "cancelled" });
   },

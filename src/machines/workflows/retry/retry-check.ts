@@ -50,7 +50,8 @@ export function refusalOfPlainRetry(
   if (run.state !== "failed") return notFailed(nameOf(tables, run), run.state);
   if (!hasFeature(tables, "retryCheck"))
     return run.isFinal ? notRetryable(nameOf(tables, run)) : undefined;
-  if (isForced && !run.isFinal) return undefined;
+  const ofParent = refusalByParent(tables, run);
+  if (ofParent !== undefined || (isForced && !run.isFinal)) return ofParent;
   const plans: PlainPlans = new Map();
   // This comes first, since the other refusals advise `force`, which would override it.
   const refusal = run.isFinal ? undefined : refusalOfLostChild(tables, run, plans);
@@ -71,7 +72,19 @@ export function refusalByState(tables: RunTables, run: RunRow): ErrorOutcome | u
   const refusal = (state: string) => storedRefusal("rewindState", workflow, id, state);
   if (run.cancelRequested && !isFinished(run)) return refusal("being cancelled");
   if (run.extension.awaitedCount > 0) return refusal("already going back");
-  return run.state === "running" || isFinished(run) ? refusal(run.state) : undefined;
+  return run.state === "running" || isFinished(run)
+    ? refusal(run.state)
+    : refusalByParent(tables, run);
+}
+
+/** The parent would take the child's next end for that of its new call, whatever input that has. */
+function refusalByParent(tables: RunTables, run: RunRow): ErrorOutcome | undefined {
+  const isPassed = run.extension.isReplaceable && !run.cancelRequested;
+  const parent =
+    isPassed && hasFeature(tables, "replaceableChildren") && tables.runs.get(run.parent);
+  if (!parent || isFinished(parent) || parent.restarts !== run.parentRestarts) return undefined;
+  const { workflow, id } = nameOf(tables, run);
+  return storedRefusal("replaceableChild", workflow, id, nameOf(tables, parent));
 }
 
 export function checkedPlan(

@@ -300,3 +300,30 @@ suite("going back to a step", () => {
     await refused("step:a", "RUNSTATE", /is being cancelled/);
   });
 });
+
+test("a failed child is not retried alone while its parent may start it with another input", async () => {
+  await using w = await workshop();
+  let payee = "nobody";
+  w.db.workflows("payment").work({ onError() {} }, (ctx, name) =>
+    ctx.step("pay", () => {
+      if (payee === "nobody") throw new FatalError("declined");
+      w.ran.push(name);
+      return name;
+    }),
+  );
+  await w.deploy(async (ctx) => {
+    const name = await ctx.step("load", () => payee);
+    await ctx.sleep("1m");
+    return ctx.child("pay", "payment", name);
+  });
+  await w.start();
+  const id = (await w.after("2m")).steps?.at(-1)?.child?.id ?? "";
+  payee = "ann";
+  await w.runs.retry("r", { from: "load" });
+  for (const request of [{}, { force: true }, { from: "pay" }, { dryRun: true }])
+    await assert.rejects(w.db.workflows("payment").retry(id, request), {
+      code: "RUNSTATE",
+      message: /cannot be retried alone: run "r" of workflow "w" has gone back/,
+    });
+  assert.deepEqual([(await w.after("2m")).result, w.ran], ["ann", ["ann"]]);
+});
