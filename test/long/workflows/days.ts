@@ -1,6 +1,6 @@
 /**
  * Runs of five steps finish for some virtual days, on a real directory with the default settings and
- * the capacity of a server with 512 MiB. The first run of each day must be readable at its end, and
+ * the memory limit of a server with 512 MiB. The first run of each day must be readable at its end, and
  * the live data must not grow after the first day. Expired runs wait for a checkpoint and for
  * compaction, so the second day is the measure for memory and files.
  *
@@ -13,6 +13,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { limits } from "../../../src/base/limits.ts";
 import { VirtualClock } from "../../../src/base/time/virtual-clock.ts";
+import { processMemory } from "../../../src/cli/process-memory.ts";
 import { systemEnvironment } from "../../../src/cli/system-environment.ts";
 import { Truba } from "../../../src/client/truba.ts";
 import { LocalChannel } from "../../../src/node/local-channel.ts";
@@ -41,7 +42,8 @@ const walSegmentBytes = mebibyte * Math.floor((scale * limits.walSegmentBytes) /
 using directory = new TemporaryDirectory();
 const clock = new VirtualClock();
 const environment = { ...systemEnvironment(), clock };
-const memory = { maxBytes: limitBytes - limits.memoryProcessBytes, machineBytes: limitBytes };
+const ownProcess = processMemory(limitBytes);
+const memory = { maxBytes: limitBytes, machineBytes: limitBytes, ownProcess };
 const node = await ticking(
   Node.open(environment, { dataDirectory: directory.path, memory, walSegmentBytes }),
 );
