@@ -6,10 +6,7 @@ import { readFileSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { suite, test } from "node:test";
 import { must } from "../src/base/assert.ts";
-import {
-  violationsOfPlans,
-  violationsOfRetries,
-} from "../src/machines/workflows/retry/retry-invariants.ts";
+import { violationsOfPlans, violationsOfRetries } from "../simulator/ledger/retry-invariants.ts";
 import { decodeHistory } from "../src/protocol/workflow-history.ts";
 import {
   type StoredRun,

@@ -7,10 +7,7 @@ import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { delay } from "../../src/base/time/clock.ts";
 import type { SeenRun, Workflows } from "../../src/client/workflows/workflows.ts";
 import { isFinished, isOpenRun } from "../../src/protocol/verbs/workflow-fields.ts";
-import {
-  violationsOfPlans,
-  violationsOfRetries,
-} from "../../src/machines/workflows/retry/retry-invariants.ts";
+import { violationsOfPlans, violationsOfRetries } from "./retry-invariants.ts";
 import { decodeHistory } from "../../src/protocol/workflow-history.ts";
 import { pick } from "../draws.ts";
 import { Callers } from "./callers.ts";

@@ -7,7 +7,8 @@
  * kept call gets its events back when the code makes a call of its name. If its cause is before the
  * cut, that is certainly the same call. Otherwise no other call may have its name.
  *
- * docs/inside/workflows.md#retry has an example, and `retry-invariants.ts` what a plan must satisfy.
+ * docs/inside/workflows.md#retry has an example. simulator/ledger/retry-invariants.ts states what a
+ * plan must satisfy.
  */
 import { must } from "../../../base/assert.ts";
 import { type CallGraph, type GraphCall, lowest } from "./call-graph.ts";

@@ -8,7 +8,7 @@ import { workflow, type WorkflowContext } from "../../../../src/index.ts";
 import {
   violationsOfPlans,
   violationsOfRetries,
-} from "../../../../src/machines/workflows/retry/retry-invariants.ts";
+} from "../../../../simulator/ledger/retry-invariants.ts";
 import { decodeHistory, type HistoryEvent } from "../../../../src/protocol/workflow-history.ts";
 import { repository } from "../../../support/repository.ts";
 import { sampleWorld } from "../stored-workflow.ts";

@@ -6,16 +6,21 @@
  * The ledger checks them for its random workflows, and the tests for the stored histories. A node
  * does not assert them: any client may write a history, and apply must not throw.
  */
-import { must } from "../../../base/assert.ts";
-import { HistoryOrder } from "../../../protocol/history-order.ts";
+import { must } from "../../src/base/assert.ts";
+import { HistoryOrder } from "../../src/protocol/history-order.ts";
 import {
   type CallEvent,
   type HistoryEvent,
   keyOfCall,
   undoOfCall,
-} from "../../../protocol/workflow-history.ts";
-import { CallGraph } from "./call-graph.ts";
-import { type CallStates, planFrom, planOnly, placesOfPlan } from "./retry-plan.ts";
+} from "../../src/protocol/workflow-history.ts";
+import { CallGraph } from "../../src/machines/workflows/retry/call-graph.ts";
+import {
+  type CallStates,
+  planFrom,
+  planOnly,
+  placesOfPlan,
+} from "../../src/machines/workflows/retry/retry-plan.ts";
 
 type Rewind = Extract<HistoryEvent, { event: "rewind" }>;
 
