@@ -128,17 +128,18 @@ suite("export and import", { skip: notBuilt, concurrency: 2 }, () => {
     assert.ok(Math.abs(dueAtMs - Number(due)) < 600_000);
   });
 
-  test("the stored export of format 1 is imported whole (P10)", async () => {
-    const stored = fs.readFileSync(
-      join(import.meta.dirname, "../../stored/export-1.jsonl"),
-      "utf8",
-    );
-    await output("import - --data stored", stored);
-    const again = restoredPart(await output("export --data stored"));
-    // Later versions may show more fields.
-    const known = restoredPart(stored).map((line, at) => ({ ...again[at], ...line }));
-    assert.deepEqual(again, known);
-  });
+  for (const name of ["export-1", "export-0.8.0"])
+    test(`the stored ${name}.jsonl is imported whole (P10)`, async () => {
+      const stored = fs.readFileSync(
+        join(import.meta.dirname, `../../stored/${name}.jsonl`),
+        "utf8",
+      );
+      await output(`import - --data ${name}`, stored);
+      const again = restoredPart(await output(`export --data ${name}`));
+      // Later versions may show more fields.
+      const known = restoredPart(stored).map((line, at) => ({ ...again[at], ...line }));
+      assert.deepEqual(again, known);
+    });
 
   test("an export that is cut at the end of a line is refused, also before a whole one", async () => {
     const cut = exported.slice(0, exported.indexOf('{"type":"record"'));
