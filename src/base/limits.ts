@@ -1084,7 +1084,7 @@ export const limits = {
   /** Minimum `maxMemory` of an embedded database. */
   memoryEmbeddedMinBytes: 16_777_216,
   /** Part of `--max-memory` that is reserved for Node.js, the code and the JavaScript heap. */
-  memoryProcessBytes: 184_549_376,
+  memoryProcessBytes: 209_715_200,
   /** Data can use this fraction of what remains of `--max-memory` after `memoryProcessBytes`. */
   memoryDataRatio: 0.7,
   /**
@@ -1100,7 +1100,7 @@ export const limits = {
 
   // Memory (internal)
   /** Resident memory of a server outside the JavaScript heap and buffers: Node.js and its code. */
-  memoryRuntimeBytes: 67_108_864,
+  memoryRuntimeBytes: 92_274_688,
   /** How often a worker retries finished work that a full disk or memory has refused. */
   fullNodeRetryMs: 500,
   /** How long the library keeps a task whose failure a full disk has refused. */

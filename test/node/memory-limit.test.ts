@@ -42,7 +42,7 @@ suite("the memory budget", () => {
   test("the memory budget leaves headroom under an explicit limit, but not under machine memory", () => {
     const given = budgetOf({ maxBytes: 512 * mib, machineBytes: 2 ** 40, ownProcess });
     const machine = budgetOf({ machineBytes: 10_000 * mib, ownProcess });
-    assert.equal(Math.round(given.dataBytes / mib), 235);
+    assert.equal(Math.round(given.dataBytes / mib), 218);
     assert.equal(machine.dataBytes, 9_000 * mib - limits.memoryProcessBytes);
     assert.ok(budgetOf({ machineBytes: 128 * mib, ownProcess }).dataBytes > 0);
     const ratio = (budget: typeof given) =>

@@ -208,7 +208,7 @@ suite("the cache of values", () => {
   test("leaves the headroom of a small server to its runtime", () => {
     const ownProcess = { residentBytes: () => 0, boundGarbage() {} };
     const bytes = cacheBytesOf({ maxBytes: 2 ** 28, machineBytes: 2 ** 32, ownProcess }, 2 ** 26);
-    assert.equal(Math.round(bytes / 2 ** 20), 6);
+    assert.equal(Math.round(bytes / 2 ** 20), 4);
   });
 
   test("gives an unfilled buffer only to a caller that can wait", async () => {
