@@ -80,6 +80,32 @@ suite("P8: compaction of value files", () => {
       assert.equal(world.reads.length, isPaused ? 2 : 4);
     });
 
+  test("a pass goes on although a second row has come to refer to one of its values", async () => {
+    const world = await ValueWorld.open();
+    for (const round of upTo(10)) {
+      await world.set(upTo(20).map((at) => 20 * round + at));
+      await world.push([round]);
+    }
+    await world.call("queue.alter", { queue: "q", deadLetter: "{q}.dead", onDead: true });
+    await world.turnOver();
+    const { tasks } = await world.call("queue.pop", { queue: "q", count: 10 });
+    world.readMs = 100;
+    await world.delete(upTo(200));
+    await world.clock.drive(world.node.checkpoint());
+    // Both the dead letter and the death for the hook have the payload.
+    const leases = tasks.map(({ task, lease }) => ({ task, lease }));
+    await world.call("queue.nack", { queue: "q", leases, dead: true });
+    await world.rest();
+    assert.equal(world.host.fatal, undefined);
+    assert.ok(world.status.copiedBytes > 0);
+    await world.restart();
+    const letters = await world.call("queue.pop", { queue: "{q}.dead", count: 10 });
+    assert.deepEqual(
+      letters.tasks.map(({ payload }) => payload),
+      upTo(10).map((number) => valueOf(number)),
+    );
+  });
+
   for (const segments of [4, 1, 0.5])
     test(`a full disk with a reserve of ${segments} × a segment can be drained, although every file has a value that stays`, async () => {
       const world = await ValueWorld.open({ diskReserveBytes: segments * segmentBytes });

@@ -39,21 +39,24 @@ export function eachReference(
   });
 }
 
-/** The references into each of these files. */
+/** The references into each of these files. `onRead` is called before each partition is read. */
 export async function referencesInto(
   files: readonly ValueFile[],
   { rows, map }: { readonly rows: DurableRows; readonly map: FileMap },
+  onRead?: (partition: number) => void,
 ): Promise<ReferenceLists<ValueFile>> {
   const wanted = new Set(files);
   const found = new ReferenceLists<ValueFile>();
   const partitions = files.flatMap(({ shares }) =>
     [...shares].flatMap(([partition, { durableBytes }]) => (durableBytes > 0 ? partition : [])),
   );
-  for (const partition of new Set(partitions))
+  for (const partition of new Set(partitions)) {
+    onRead?.(partition);
     await eachReference(rows, partition, (reference) => {
       // A newer checkpoint may have freed the file meanwhile.
       const file = map.shareOf(partition, reference.position)?.file;
       if (file !== undefined && wanted.has(file)) found.add(file, reference);
     });
+  }
   return found;
 }

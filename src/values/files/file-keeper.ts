@@ -48,6 +48,8 @@ interface PlannedPack {
   readonly sources: readonly ValueFile[];
   /** The values to copy from each source. All packs of a pass share these lists. */
   readonly found: ReferenceLists<ValueFile>;
+  /** The durable bytes of each source in the checkpoints from which those lists were read. */
+  readonly countedBytes: ReadonlyMap<ValueFile, number>;
 }
 
 /** The most space that a pack and its index need for each byte of its values. */
@@ -277,8 +279,12 @@ export class FileKeeper {
       const plan = this.#plan("durableBytes");
       if (plan.length === 0) return;
       this.#passSegment = this.#parts.wal.activeSegment;
-      const found = await referencesInto(plan.flat(), this.#parts);
-      this.#pass = plan.map((sources) => ({ sources, found }));
+      const countedBytes = new Map(plan.flat().map((file) => [file, 0]));
+      const found = await referencesInto(plan.flat(), this.#parts, (partition) => {
+        for (const [file, bytes] of countedBytes)
+          countedBytes.set(file, bytes + (file.shares.get(partition)?.durableBytes ?? 0));
+      });
+      this.#pass = plan.map((sources) => ({ sources, found, countedBytes }));
     }
     this.#isWoken = true;
     const planned = must(this.#pass.shift());
@@ -350,14 +356,17 @@ export class FileKeeper {
         if (!pack.failures.damaged.has(key)) this.repairedCount++;
   }
 
-  async *#writePack(pack: ValueFile, { sources, found }: PlannedPack): AsyncIterable<void> {
+  async *#writePack(pack: ValueFile, planned: PlannedPack): AsyncIterable<void> {
+    const { sources, found, countedBytes } = planned;
     const { reader } = this.#parts;
     const writer = (this.#packWriter = new PackWriter(this.#parts, pack));
     try {
       for (const file of sources) {
         const references = found.take(file);
         const foundBytes = references.reduce((sum, { length }) => sum + length, 0);
-        assert(foundBytes >= file.total("liveBytes"), "a pass must find every live reference");
+        // A second row may have copied a reference since, as a dead letter does. It then counts twice.
+        const leastBytes = Math.min(file.total("liveBytes"), must(countedBytes.get(file)));
+        assert(foundBytes >= leastBytes, "a pass must find every live reference");
         const steps = reader.scan(file, references, (reference, bytes, damage) => {
           // Copying would make the loss permanent, so the file stays.
           if (damage?.mayPass === true) throw new TrubaError("DATADAMAGED", damage.damage);
