@@ -7,7 +7,6 @@
  * of a document. A request also counts as its author's answer, so three requests cost the same as
  * one request and two answers.
  */
-import type { Logger } from "../base/logger.ts";
 import type { Document } from "./document.ts";
 import type { MemberView } from "./exchange.ts";
 import type { Replica } from "./order/replica.ts";
@@ -23,11 +22,9 @@ const reviewedMaxCount = 500;
 export class Departures {
   readonly #view: MemberView;
   readonly #ownSources: readonly Source[];
-  readonly #logger: Logger;
 
   /** `ownSources` are the names under which other nodes expect this node in every document. */
-  constructor(view: MemberView, ownSources: readonly Source[], logger: Logger) {
-    this.#logger = logger;
+  constructor(view: MemberView, ownSources: readonly Source[]) {
     this.#view = view;
     this.#ownSources = ownSources;
   }
@@ -38,14 +35,6 @@ export class Departures {
     const { replica } = document;
     replica.deferAnswers(this.#view.isBehind(document.name) || document.mayReuseIds);
     this.#joinDeparted(replica);
-    // The member that reported the greatest count may have lost its disk since.
-    for (const source of replica.giveUpLost()) {
-      const facts = { source, held: document.countOf(source), cut: replica.cutOf(source) };
-      this.#logger.error(
-        { document: document.name, ...facts },
-        "no member holds the last transactions of an evicted source; continuing without them",
-      );
-    }
   }
 
   /** Issues the eviction requests and answers that are due. */

@@ -570,6 +570,7 @@ export class Document {
   /** Merges the arrivals and journals them. Called before {@link seal}. */
   merge(): void {
     if (this.#rebuilding !== undefined || this.#failed !== undefined) return;
+    if (this.isUsable) this.#giveUpLost();
     for (let run = this.#arrivals.peek(); run !== undefined; run = this.#arrivals.peek()) {
       // This node may have to issue adoption records for a plain peer's transactions.
       if (run.kind === "plain") this.secureSource();
@@ -727,6 +728,17 @@ export class Document {
     this.#promised = most;
     this.replica.promised(most);
     this.#unsettled = true;
+  }
+
+  /** The member that reported the cut may have lost its disk, or been left behind by a restore. */
+  #giveUpLost(): void {
+    for (const source of this.replica.giveUpLost()) {
+      const facts = { source, held: this.countOf(source), cut: this.replica.cutOf(source) };
+      this.#host.logger.error(
+        { document: this.name, ...facts },
+        "no member holds the last transactions of an evicted source; continuing without them",
+      );
+    }
   }
 
   /** After its own eviction, this node takes a new name and reissues its patches above the cut. */

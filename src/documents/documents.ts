@@ -522,7 +522,7 @@ export class Documents implements DocumentService, DocumentExchange {
 
   setMembers(view: MemberView): void {
     this.#members = view;
-    this.#departures = new Departures(view, [this.#parts.source, this.#source], this.#parts.logger);
+    this.#departures = new Departures(view, [this.#parts.source, this.#source]);
   }
 
   reviewMembers(): void {

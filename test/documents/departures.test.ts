@@ -5,6 +5,8 @@ import { must } from "../../src/base/assert.ts";
 import { limits } from "../../src/base/limits.ts";
 import { freshSource } from "../../src/documents/source-name.ts";
 import { assertSettled, type Machine, MemberWorld, Roster } from "./links/member-world.ts";
+import { restored } from "../node/backup/backup-world.ts";
+import { add } from "./documents-world.ts";
 import { byRound } from "../support/round.ts";
 
 /** Strips the transactions of `c` from a message. */
@@ -12,6 +14,24 @@ function withoutC(text: string): readonly string[] {
   if (!text.startsWith("[")) return [text];
   const transactions = JSON.parse(text) as { Source: string }[];
   return [JSON.stringify(transactions.filter(({ Source }) => Source !== "c"))];
+}
+
+/** Evicts `c` with a cut of 2, of which `a` holds one transaction and `b` both. */
+async function behindTheCut(world: MemberWorld) {
+  const [a, b, c] = await world.three();
+  await c.writeFinal("notes", "shared");
+  world.network.cut("a", "c");
+  // The response of b reaches a, but the transactions of c do not.
+  for (const { near, far } of world.network.between("a", "b")) near.tamper = far.tamper = withoutC;
+  await c.write("notes", "onlyAtB");
+  await c.stop();
+  world.roster.remove(c);
+  await a.write("notes", "ofA");
+  await world.pass(5_000);
+  const { members, view } = await a.status("notes");
+  assert.equal(members.find(({ source }) => source === "c")?.cut, 2);
+  assert.deepEqual([view.final, a.warnings], [1, []], "a waits while b has the transaction");
+  return [a, b] as const;
 }
 
 suite("removing a member (D16)", () => {
@@ -57,25 +77,25 @@ suite("removing a member (D16)", () => {
 
   test("finality resumes when the only holder of a removed member's last transaction is lost too", async () => {
     await using world = new MemberWorld();
-    const [a, b, c] = await world.three();
-    await c.writeFinal("notes", "shared");
-    world.network.cut("a", "c");
-    // The response of b reaches a, but the transactions of c do not.
-    for (const { near, far } of world.network.between("a", "b"))
-      near.tamper = far.tamper = withoutC;
-    await c.write("notes", "onlyAtB");
-    await c.stop();
-    world.roster.remove(c);
-    await a.write("notes", "ofA");
-    await world.pass(5_000);
-    const { members, view } = await a.status("notes");
-    assert.equal(members.find(({ source }) => source === "c")?.cut, 2);
-    assert.deepEqual([view.final, a.warnings], [1, []], "a waits while b has the transaction");
+    const [a, b] = await behindTheCut(world);
     await b.stop();
     world.roster.remove(b);
     await a.writeFinal("notes", "later");
     await assertSettled([a], "notes", ["shared", "ofA", "later"]);
     assert.match(a.warnings.join(), /no member holds the last transactions of an evicted source/);
+  });
+
+  test("finality resumes on a node without links that restores a backup taken below the cut", async () => {
+    await using world = new MemberWorld();
+    const [a] = await behindTheCut(world);
+    await using copy = await restored(await a.backup());
+    for (const key of ["restored", "restarted"]) {
+      assert.equal((await copy.node.documents.patch("notes", add(`/${key}`, 1))).final, true, key);
+      await copy.die();
+      await copy.start();
+    }
+    const { text } = await copy.node.documents.read("notes");
+    assert.deepEqual(Object.keys(JSON.parse(text)), ["ofA", "restarted", "restored", "shared"]);
   });
 
   test("removing a member leaves an idle document untouched until its next use", async () => {

@@ -177,6 +177,11 @@ export class Machine {
     return to;
   }
 
+  async backup(): Promise<Buffer> {
+    const chunks = Array.fromAsync(must(this.#running).node.backups.stream());
+    return Buffer.concat(await this.#world.within(3_000, chunks));
+  }
+
   /** Sets a key of the document, and waits until the change is durable on this node. */
   write(name: string, key: string, value: unknown = true): Promise<Accepted> {
     return this.#world.within(3_000, this.documents.patch(name, add(`/${key}`, value)));
