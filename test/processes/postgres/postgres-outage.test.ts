@@ -2,7 +2,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { withLimits } from "../../../simulator/cluster/small-limits.ts";
 import { limits } from "../../../src/base/limits.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { connect as connectHttp } from "../../../src/client/http/connect-http.ts";
@@ -15,9 +14,8 @@ import { freshLog, instance } from "../../support/postgres/instances.ts";
 import { noPostgres, PostgresServer } from "../../support/postgres/postgres-server.ts";
 import { freePort, TemporaryDirectory } from "../../support/resources.ts";
 
-const briefLimits = { reclaimGraceMs: 5_000 };
 /** Long enough for a client to leave a silent connection, and to fail in its reclaim. */
-const outageMs = 2 * limits.clientSilenceMs + briefLimits.reclaimGraceMs + 1_000;
+const outageMs = 2 * limits.clientSilenceMs + limits.reclaimGraceMs + 1_000;
 
 /** With `reopens`, the ports are closed and opened again during the outage, which ends all streams. */
 async function workThroughOutage(way: Way, { reopens = false } = {}): Promise<void> {
@@ -70,11 +68,10 @@ async function workThroughOutage(way: Way, { reopens = false } = {}): Promise<vo
 }
 
 suite("P4: an outage of PostgreSQL", { skip: noPostgres, concurrency: true }, () => {
-  test("work that ends during it or after it runs once, in the process, over RESP and over HTTP, also if its stream ends", () =>
-    withLimits(briefLimits, async () => {
-      const reclaimed = workThroughOutage("over HTTP", { reopens: true });
-      await Promise.all([...ways.map((way) => workThroughOutage(way)), reclaimed]);
-    }));
+  test("work that ends during it or after it runs once, in the process, over RESP and over HTTP, also if its stream ends", async () => {
+    const reclaimed = workThroughOutage("over HTTP", { reopens: true });
+    await Promise.all([...ways.map((way) => workThroughOutage(way)), reclaimed]);
+  });
 
   test("an instance that alone is cut off aborts its work when the lease or silence ends", async () => {
     await using server = await PostgresServer.create();
