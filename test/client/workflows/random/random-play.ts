@@ -240,15 +240,18 @@ export class Play {
       () => true,
       async ({ message }: Error) => {
         const [, shared] = /would also repeat the parallel .* named "(\w+)"/.exec(message) ?? [];
-        if (shared === undefined)
+        const [, owed] = /the undo of "(?:\w+:)?(\w+)[#\d]*" has failed/.exec(message) ?? [];
+        if (shared === undefined && owed === undefined) {
           assert.match(message, /can go back$|whose undo has run|no such step/);
-        else {
-          const { steps: calls = [] } = await runs.get(this.#plan.id);
-          assert.ok(
-            calls.some(({ name }) => name === `${shared}#2`),
-            `no two calls share that name: ${message}`,
-          );
+          return false;
         }
+        const { steps: calls = [] } = await runs.get(this.#plan.id);
+        const isTrue = calls.some(({ type, name, errors = [] }) =>
+          owed === undefined
+            ? name === `${shared}#2`
+            : type === "undo" && name.split(/[ #]/)[0] === owed && errors.length > 0,
+        );
+        assert.ok(isTrue, `the run's calls contradict this refusal: ${message}`);
         return false;
       },
     );
