@@ -1,5 +1,6 @@
 /** Complete nodes with in-memory document links, and a member list that the test controls. */
 import assert from "node:assert/strict";
+import { buffer } from "node:stream/consumers";
 import { must } from "../../../src/base/assert.ts";
 import { systemErrorCode } from "../../../src/base/errors.ts";
 import type { Logger } from "../../../src/base/logger.ts";
@@ -177,9 +178,8 @@ export class Machine {
     return to;
   }
 
-  async backup(): Promise<Buffer> {
-    const chunks = Array.fromAsync(must(this.#running).node.backups.stream());
-    return Buffer.concat(await this.#world.within(3_000, chunks));
+  backup(): Promise<Buffer> {
+    return this.#world.within(3_000, buffer(must(this.#running).node.backups.stream()));
   }
 
   /** Sets a key of the document, and waits until the change is durable on this node. */

@@ -246,7 +246,7 @@ export class Play {
           return false;
         }
         const { steps: calls = [] } = await runs.get(this.#plan.id);
-        const isTrue = calls.some(({ type, name, errors = [] }) =>
+        const isTrue = calls.some(({ type, name, errors }) =>
           owed === undefined
             ? name === `${shared}#2`
             : type === "undo" && name.split(/[ #]/)[0] === owed && errors.length > 0,
