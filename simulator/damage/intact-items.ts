@@ -3,8 +3,10 @@
  * no code with recovery. An item needs its row and its value, which may be on different disks:
  *
  *     row     its checkpoint is undamaged, and has it, or the log leads from there up to it
- *     value   some file has all its bytes; a pack also needs its index
+ *     value   some file has all its bytes; a pack also needs its index, and what a recycled segment
+ *             has left from its former use does not count
  */
+import { must } from "../../src/base/assert.ts";
 import type { DiskImage } from "./damaged-files.ts";
 
 /** A record, or a member of a document. It is written once. */
@@ -34,10 +36,19 @@ export function intactItems(
   isExact: boolean,
 ): Item[] {
   const rows = new Set(disks.flatMap((disk) => intactRows(items, disk, isExact)));
-  const values = disks.flatMap((disk) => valueFiles(disk, isExact));
-  return items.filter(
-    (item) => rows.has(item) && values.some((bytes) => bytes.includes(item.value)),
+  const files = disks.flatMap((disk) =>
+    [...disk.after.keys()].map((path) => ({ disk, path, bytes: usableBytes(disk, path, isExact) })),
   );
+  return items.filter((item, at) => {
+    const newer = items.slice(at + 1).filter(({ directory }) => directory === item.directory);
+    return (
+      rows.has(item) &&
+      files.some(
+        ({ disk, path, bytes }) =>
+          bytes.includes(item.value) && !isLeftover(disk.before, path, item, newer),
+      )
+    );
+  });
 }
 
 /** The items whose rows this disk still holds. */
@@ -56,14 +67,32 @@ export function intactRows(items: readonly Item[], disk: DamagedDisk, isExact: b
   });
 }
 
-function valueFiles(disk: DamagedDisk, isExact: boolean): Buffer[] {
-  return [...disk.after].flatMap(([path, bytes]) => {
-    if (path.includes("spare-")) return [];
-    const index = path.replace(/\.(pack|val)$/, ".idx");
-    if (path.endsWith(".pack")) return isChanged(disk, index) ? [] : bytes;
-    // Without an index, a value is found by the header of its entry.
-    return isExact || !isChanged(disk, index) ? bytes : beforeDamage(disk, path);
+function usableBytes(disk: DamagedDisk, path: string, isExact: boolean): Buffer {
+  const bytes = must(disk.after.get(path));
+  const lacksIndex = isChanged(disk, path.replace(/\.(pack|val)$/, ".idx"));
+  if (path.includes("spare-") || (path.endsWith(".pack") && lacksIndex)) return Buffer.alloc(0);
+  // Without an index, a value is found by the header of its entry.
+  return isExact || !lacksIndex ? bytes : beforeDamage(disk, path);
+}
+
+/** A leftover has moved to a pack, and the log has it after a newer item of its partition. */
+function isLeftover(
+  image: DiskImage,
+  path: string,
+  { value }: Item,
+  newer: readonly Item[],
+): boolean {
+  if (!isSegment(path) || !filesOf(image, ".pack").some((bytes) => bytes.includes(value)))
+    return false;
+  const log = [...image].flatMap(([each, bytes]) => {
+    if (each === path) return bytes.subarray(0, Math.max(0, bytes.indexOf(value)));
+    return isSegment(each) && each < path ? bytes : [];
   });
+  return newer.some((item) => log.some((bytes) => bytes.includes(item.value)));
+}
+
+function isSegment(path: string): boolean {
+  return /\/wal\/[0-9a-f]+\.(wal|val)$/.test(path);
 }
 
 function logBeforeDamage(disk: DamagedDisk): Buffer[] {
