@@ -25,6 +25,7 @@ export interface DamagedDisk {
 
 /** What an entry needs besides the value, at most. */
 const entryExtraBytes = 400;
+const recordHeaderBytes = 56;
 
 /**
  * `isExact` promises that damage to the log has hit the values of items only. Otherwise it may have
@@ -37,18 +38,18 @@ export function intactItems(
 ): Item[] {
   const rows = new Set(disks.flatMap((disk) => intactRows(items, disk, isExact)));
   const files = disks.flatMap((disk) =>
-    [...disk.after.keys()].map((path) => ({ disk, path, bytes: usableBytes(disk, path, isExact) })),
+    [...disk.after.keys()].map((path) => ({
+      usable: usableBytes(disk, path, isExact),
+      written: writtenBytes(disk, path),
+    })),
   );
-  return items.filter((item, at) => {
-    const newer = items.slice(at + 1).filter(({ directory }) => directory === item.directory);
-    return (
+  return items.filter(
+    (item) =>
       rows.has(item) &&
       files.some(
-        ({ disk, path, bytes }) =>
-          bytes.includes(item.value) && !isLeftover(disk.before, path, item, newer),
-      )
-    );
-  });
+        ({ usable, written }) => usable.includes(item.value) && written.includes(item.value),
+      ),
+  );
 }
 
 /** The items whose rows this disk still holds. */
@@ -75,24 +76,17 @@ function usableBytes(disk: DamagedDisk, path: string, isExact: boolean): Buffer 
   return isExact || !lacksIndex ? bytes : beforeDamage(disk, path);
 }
 
-/** A leftover has moved to a pack, and the log has it after a newer item of its partition. */
-function isLeftover(
-  image: DiskImage,
-  path: string,
-  { value }: Item,
-  newer: readonly Item[],
-): boolean {
-  if (!isSegment(path) || !filesOf(image, ".pack").some((bytes) => bytes.includes(value)))
-    return false;
-  const log = [...image].flatMap(([each, bytes]) => {
-    if (each === path) return bytes.subarray(0, Math.max(0, bytes.indexOf(value)));
-    return isSegment(each) && each < path ? bytes : [];
-  });
-  return newer.some((item) => log.some((bytes) => bytes.includes(item.value)));
-}
-
-function isSegment(path: string): boolean {
-  return /\/wal\/[0-9a-f]+\.(wal|val)$/.test(path);
+/** A segment's bytes up to its last own record, which is a commit record. Other files count whole. */
+function writtenBytes({ before, after }: DamagedDisk, path: string): Buffer {
+  const id = /\/wal\/([0-9a-f]{16})\.(?:wal|val)$/.exec(path)?.[1];
+  const bytes = id === undefined ? undefined : before.get(path);
+  if (bytes === undefined) return must(after.get(path));
+  // The offsets are those of a record header in docs/inside/wal-format.md.
+  const isOwnRecord = (at: number): boolean =>
+    at + recordHeaderBytes <= bytes.length && bytes.readBigUInt64LE(at + 32) === BigInt(`0x${id}`);
+  let end = 0;
+  for (let at = 0; (at = bytes.indexOf("TWAL", at + 1)) > 0;) if (isOwnRecord(at)) end = at;
+  return bytes.subarray(0, end);
 }
 
 function logBeforeDamage(disk: DamagedDisk): Buffer[] {
