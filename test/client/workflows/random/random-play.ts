@@ -20,7 +20,7 @@ import {
   decodeHistory,
   firstRecord,
 } from "../../../../src/protocol/workflow-history.ts";
-import { isFinished } from "../../../../src/protocol/verbs/workflow-fields.ts";
+import { type RunStep, isFinished } from "../../../../src/protocol/verbs/workflow-fields.ts";
 import { type Life, rewoundPlaces, type Run, type Start } from "./random-oracle.ts";
 import { never, WorkerProcess } from "./random-process.ts";
 import {
@@ -246,11 +246,10 @@ export class Play {
           return false;
         }
         const { steps: calls = [] } = await runs.get(this.#plan.id);
-        const isTrue = calls.some(({ type, name, errors }) =>
+        const isTrue =
           owed === undefined
-            ? name === `${shared}#2`
-            : type === "undo" && name.split(/[ #]/)[0] === owed && errors.length > 0,
-        );
+            ? calls.some(({ name }) => name === `${shared}#2`)
+            : owedUndos(steps, calls).some(({ name }) => name.split(/[ #]/)[0] === owed);
         assert.ok(isTrue, `the run's calls contradict this refusal: ${message}`);
         return false;
       },
@@ -510,4 +509,17 @@ export class Play {
   #watch(work: Promise<unknown>): void {
     work.catch((error: unknown) => this.#problems.push(error));
   }
+}
+
+/** The undos that have failed by `after`, without those that were done or skipped by `before`. */
+function owedUndos(before: readonly RunStep[], after: readonly RunStep[]): RunStep[] {
+  const ended = before.filter(
+    ({ type, state }) => type === "undo" && (state === "done" || state === "skipped"),
+  );
+  return after.filter(
+    ({ type, name, errors, startedAtMs }) =>
+      type === "undo" &&
+      errors.length > 0 &&
+      !ended.some((each) => each.name === name && each.startedAtMs === startedAtMs),
+  );
 }

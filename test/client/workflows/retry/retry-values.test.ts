@@ -129,6 +129,32 @@ for (const [when, attempts, advice] of [
     await assert.rejects(w.runs.retry("r", { from: "a" }), refusal);
   });
 
+test("going back is accepted once the failed undo of a parallel call has succeeded", async () => {
+  await using w = await bankWorkshop();
+  const failed = new Set<string>();
+  const refund = (name: string) => () => {
+    if (failed.has(name)) return void w.ran.push(`refund ${name}`);
+    failed.add(name);
+    throw new Error("no refund");
+  };
+  await w.deploy((run) =>
+    Promise.all(
+      ["a", "b"].map((name) =>
+        run.scope(name, { timeout: "1s" }, async (ctx) => {
+          await ctx.step(`pay ${name}`, () => {}, { attempts: 2, undo: refund(name) });
+          await ctx.waitFor("never");
+        }),
+      ),
+    ),
+  );
+  await w.start();
+  await w.after("1m");
+  assert.deepEqual(w.ran.map(String).toSorted(), ["refund a", "refund b"]);
+  await w.runs.retry("r", { from: "a" });
+  await w.after("1m");
+  assert.deepEqual(w.ran.slice(2).map(String).toSorted(), ["refund a", "refund b"]);
+});
+
 test("a dry run knows of undoUnfinished after an earlier retry", async () => {
   await using w = await bankWorkshop();
   await w.deploy(async (ctx) => {
