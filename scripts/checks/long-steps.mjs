@@ -136,7 +136,8 @@ export const releaseRound = {
     outages: { command: "test/long/outage/main.ts" },
     "workflow-days": { command: "test/long/workflows/days.ts" },
     platforms: { command: "test/long/platforms/main.ts" },
-    "postgres-newest": { command: "test/long/postgres/newest-main.ts" },
+    // It runs `npm test`, which fills all cores by itself.
+    "postgres-newest": { command: "test/long/postgres/newest-main.ts", isAlone: true },
     examples: { command: "test/long/applications/main.ts --only example" },
     runtimes: { command: "test/long/applications/main.ts --only runtime" },
     tools: { command: "test/long/applications/main.ts --only tool" },

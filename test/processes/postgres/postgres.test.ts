@@ -205,8 +205,9 @@ suite("the log on PostgreSQL", { skip: noPostgres }, () => {
       t.after(() => [writer, reader].forEach((database) => database.close()));
       await Promise.all([writer.open(shop), reader.open(shop)]);
       await ask(reader, { node: 2 });
-      let news = 0;
-      reader.onNews(() => news++);
+      // `notifies` holds only for a while after a notification, so it is read at once.
+      const news: boolean[] = [];
+      reader.onNews(() => news.push(reader.notifies));
       const tables = ["cluster", "checkpoints", "nodes", "runs", "entries WHERE position = 0"];
       const versions = () =>
         Promise.all(
@@ -217,7 +218,8 @@ suite("the log on PostgreSQL", { skip: noPostgres }, () => {
       const untouched = await versions();
       for (let i = 0; i < 3; i++) await ask(writer, { batches: [batch(i)] });
       assert.deepEqual(await versions(), untouched);
-      await eventually(() => news === 3 && reader.notifies);
+      await eventually(() => news.length >= 3);
+      assert.deepEqual(news, [true, true, true]);
     });
 
     test(
