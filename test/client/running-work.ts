@@ -2,7 +2,6 @@
 import assert from "node:assert/strict";
 import { queue, session } from "../../src/client/definitions.ts";
 import type { Truba } from "../../src/client/truba.ts";
-import type { Duration } from "../../src/index.ts";
 import { Gate } from "../support/checks.ts";
 
 interface WorkSetup {
@@ -14,8 +13,6 @@ interface WorkSetup {
   readonly body?: () => Promise<unknown>;
   /** Whether each step emits a value, which must end up committed. It needs feature level 3. */
   readonly emits?: boolean;
-  /** The lease of the tasks, and the silence timeout of the sessions and runs. */
-  readonly lease?: Duration;
 }
 
 export class RunningWork {
@@ -75,14 +72,14 @@ export class RunningWork {
   }
 
   async #start(): Promise<void> {
-    const { tags, lease } = this.#setup;
+    const { tags } = this.#setup;
     const onError = (error: unknown): void => void this.errors.push(error);
     const options = { concurrency: tags.length, onError };
-    const orders = this.#db.sessions(session("orders", { silence: lease }));
-    const imports = this.#db.workflows("imports", { silence: lease });
+    const orders = this.#db.sessions(session("orders"));
+    const imports = this.#db.workflows("imports");
     await orders.create();
     for (const tag of new Set(tags)) {
-      const jobs = this.#db.queue(queue(`{${tag}}jobs`, { lease }));
+      const jobs = this.#db.queue(queue(`{${tag}}jobs`));
       await jobs.create();
       this.workers.push(jobs.work(options, (_, { signal }) => this.#run(`task ${tag}`, signal)));
     }

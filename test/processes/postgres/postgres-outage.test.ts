@@ -16,8 +16,6 @@ import { freePort, TemporaryDirectory } from "../../support/resources.ts";
 
 /** Long enough for a client to leave a silent connection, and to fail in its reclaim. */
 const outageMs = 2 * limits.clientSilenceMs + limits.reclaimGraceMs + 1_000;
-/** The manual advises twice the time of a failover, which includes the server's recovery. */
-const lease = "60s";
 
 /** With `reopens`, the ports are closed and opened again during the outage, which ends all streams. */
 async function workThroughOutage(way: Way, { reopens = false } = {}): Promise<void> {
@@ -40,7 +38,7 @@ async function workThroughOutage(way: Way, { reopens = false } = {}): Promise<vo
   const [inOutage, afterOutage] = [new Gate(), new Gate()];
   let count = 0;
   const body = () => (count++ % 2 === 0 ? inOutage : afterOutage).opened;
-  const work = await RunningWork.start(db, { tags: ["a", "a"], until, body, lease });
+  const work = await RunningWork.start(db, { tags: ["a", "a"], until, body });
   // The connection of a busy worker has a write in flight, which holds up all later responses.
   proxy.hangs = true;
   const written = db
