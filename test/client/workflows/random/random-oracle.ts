@@ -91,7 +91,7 @@ export async function checkRuns(
         keys.add(key);
       }
       const calls = new Map<HistoryEvent, ModelCall>();
-      const former = new Map<string, ModelCall>();
+      const former: FormerCall[] = [];
       const counts = new Map<string, number | undefined>();
       for (const ends of life.ends.keys()) {
         const made = await checkPass(life, ends, { calls, former }, runs);
@@ -205,11 +205,17 @@ function checkKeysAfterRewinds({ starts, recorded, events }: Life): void {
   }
 }
 
+/** A call of an earlier pass, and where that pass ended. A later pass may give its key to another. */
+interface FormerCall {
+  readonly call: ModelCall;
+  readonly endAt: number;
+}
+
 /** Follows the history up to one of its ends. Each retry begins a new pass from the start. */
 async function checkPass(
   life: Life,
   ends: number,
-  { calls, former }: { calls: Map<HistoryEvent, ModelCall>; former: Map<string, ModelCall> },
+  { calls, former }: { calls: Map<HistoryEvent, ModelCall>; former: FormerCall[] },
   runs: ReadonlyMap<string, Run>,
 ): Promise<ModelCall[]> {
   const { at: length, wasCancelled, ...end } = must(life.ends[ends]);
@@ -235,8 +241,11 @@ async function checkPass(
           "a call has the kept event of another",
         );
       }
-    for (const key of event.event === "adopt" ? event.calls : [])
-      model.adopt(must(former.get(key)));
+    if (event.event === "adopt") {
+      const made = former.filter(({ endAt }) => endAt <= event.place);
+      for (const key of event.calls)
+        model.adopt(must(made.findLast(({ call }) => call.key === key)).call);
+    }
     if (isSkippedAfter(at, at, "rewind")) continue;
     if (isSkippedAfter(at, at, "failed")) {
       const call = calls.get(event);
@@ -255,7 +264,7 @@ async function checkPass(
     if (call?.inner?.isClosed && event.event === "error" && !call.inner.hasUndoFailed)
       checkUndone(`${call.path}.`, model, life, runs);
   }
-  for (const call of model.calls) former.set(call.key, call);
+  former.push(...model.calls.map((call) => ({ call, endAt: length })));
   if (end.next === "rewind") return model.calls;
   const [, matched] = /^a retry has matched (.* by its name)/.exec(end.data ?? "") ?? [];
   // The worker has ended the code, so the model has no outcome.

@@ -105,6 +105,18 @@ suite("calls that share a name, after going back", () => {
     await playGoingBack(sequence(first, { is: "all", of: branches }), [[90, "signal x"]]);
   });
 
+  test("a cancel undoes a set-aside task, although a stopped scope has since used its name", async () => {
+    const undo = { ms: 0, fails: 0 };
+    const task: Program = { is: "task", name: "a", queue: "near", ms: 3_000, fails: 0, undo };
+    const program = sequence(caught({ is: "scope", name: "a", ms: 10, body: wait }, task), {
+      is: "scope",
+      name: "b",
+      ms: 10,
+      body: caught(sleep(60_000), task),
+    });
+    await playGoingBack(program, [[30, "signal x"]]);
+  });
+
   test("a run fails if its code makes a second call with the name of a kept one", async () => {
     const task: Program = { is: "task", name: "a", queue: "near", ms: 150, fails: 0 };
     const scope: Program = { is: "scope", name: "a", body: sequence(first, sleep(30)) };
