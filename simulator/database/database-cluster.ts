@@ -158,7 +158,7 @@ export class DatabaseCluster implements ClusterPort, DatabaseWorld {
   }
 
   #check(host: number, { id, position, number, timestamp, digest, log }: Partition): void {
-    this.oracle.times.note(id, number, timestamp);
+    this.oracle.times.note(id, { position, number, timestamp });
     this.trace.mix("host", host, id, position, number);
     const place = `partition ${id} at position ${position}`;
     const key = `${place} ${markOfToken(log.status().token)}`;

@@ -70,7 +70,7 @@ export class PlacementPort implements ClusterPort {
     if (isStopping) this.#stopping(host);
     else if (this.#isUnheard(node)) for (const listener of this.#suspicionListeners) listener(host);
     for (const { id, position, number, timestamp, digest } of node.replicas) {
-      this.oracle.times.note(id, number, timestamp);
+      this.oracle.times.note(id, { position, number, timestamp });
       this.#applied[id] = Math.max(this.oracle.committed(id), position);
       const known = this.#digests.get(`${id} ${position}`);
       if (known === undefined) this.#digests.set(`${id} ${position}`, digest);

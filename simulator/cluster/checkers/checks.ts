@@ -165,12 +165,7 @@ export class Checks {
     // Its state is being replaced by a checkpoint of another replica.
     if (log instanceof AbsentLog) return;
     seen.position = position;
-    this.times.note(
-      partition,
-      number,
-      copy.timestamp,
-      copy.stack.pressure.has("diskRefusesResults"),
-    );
+    this.times.note(partition, copy, copy.stack.pressure.has("diskRefusesResults"));
     const base = host.group(partition)?.raft.baseIndex ?? 0;
     if (base > checkpointer.position || checkpointer.position > position) {
       throw new Violation(
