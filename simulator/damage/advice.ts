@@ -1,6 +1,7 @@
 /** An operator who does what the messages say, and nothing else. All functions throw Violation. */
 import { must } from "../../src/base/assert.ts";
 import { TrubaError } from "../../src/base/errors.ts";
+import { limits } from "../../src/base/limits.ts";
 import { silentLogger } from "../../src/base/logger.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { recoverCluster } from "../../src/node/backup/recover.ts";
@@ -21,8 +22,11 @@ export function messagesOf(world: DamageWorld, host: MemberHost): string {
   return [world.refusals.get(host) ?? "", ...host.warnings, ...waits].join("\n");
 }
 
-/** Waits for the cluster to heal, and lets refused members rejoin. False if it needs a recovery. */
-export async function maybeHeal(world: DamageWorld): Promise<boolean> {
+/**
+ * Waits for the cluster to heal, and lets refused members rejoin. False if it needs a recovery.
+ * `hasLostItem` says that the members which stay have no copy of some item.
+ */
+export async function maybeHeal(world: DamageWorld, hasLostItem = false): Promise<boolean> {
   const { hosts, refusals } = world;
   await fetchDamagedDocuments(world);
   const serves = (): boolean =>
@@ -36,6 +40,11 @@ export async function maybeHeal(world: DamageWorld): Promise<boolean> {
     host.wipe();
     world.start([host]);
   }
+  // A missing file may be put back, so a transfer waits until its values count as damaged.
+  const awaitsFile = (): boolean =>
+    hosts.some(({ node }) => (node?.values.status.unreadable ?? 0) > 0);
+  if (hasLostItem && !(await world.within(10_000, () => world.isHealthy)) && awaitsFile())
+    await world.within(limits.valueUnreadableMaxMs, () => world.isHealthy);
   await world.until("the cluster is healthy", () => world.isHealthy);
   return true;
 }

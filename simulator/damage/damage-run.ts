@@ -19,7 +19,15 @@ import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { pick } from "../draws.ts";
 import { maybeHeal, recoverAsAdvised, recoverFrom } from "./advice.ts";
 import { DamageWorld, damageLimits } from "./damage-world.ts";
-import { type DiskImage, applyDamage, fileKinds, imageOf, putFile } from "./damaged-files.ts";
+import {
+  type Damage,
+  type DiskImage,
+  applyDamage,
+  fileKinds,
+  imageOf,
+  noticeable,
+  putFile,
+} from "./damaged-files.ts";
 import { type DamagedDisk, type Item, intactItems, intactRows } from "./intact-items.ts";
 
 type Counts = Record<
@@ -121,7 +129,8 @@ class DamageRun extends DamageWorld {
     if (chance(random, 0.3)) await this.#failReads(victims, intact);
     // A member that rejoins has moved its directory aside.
     const staying = disks.filter((_, at) => !this.refusals.has(this.host(at)));
-    if (await maybeHeal(this)) return this.#require(intactItems(items, staying, false));
+    const kept = intactItems(items, staying, false);
+    if (await maybeHeal(this, kept.length < items.length)) return this.#require(kept);
     this.#requireNoMajority();
     this.counts.recoveries++;
     requireAll(intact, await recoverAsAdvised(this, hosts), "a recovery from all members");
@@ -136,14 +145,10 @@ class DamageRun extends DamageWorld {
     const chosen = Array.from({ length: count }, () =>
       fileKinds[pick(random, damagedKinds)](before),
     );
-    for (const path of new Set(
-      chosen.flatMap((paths) => (paths.length > 0 ? pick(random, paths) : [])),
-    )) {
+    const paths = new Set(chosen.flatMap((each) => (each.length > 0 ? pick(random, each) : [])));
+    const drawn = [...paths].map((path): Damage => {
       const bytes = must(before.get(path));
-      // An old copy of the active segment looks like a log that ended earlier.
-      const earlier = fileKinds["active segment"](before).includes(path)
-        ? undefined
-        : this.#earlier[host.number]?.get(path);
+      const earlier = this.#earlier[host.number]?.get(path);
       const kind = pick(random, [
         "missing",
         "missing",
@@ -153,9 +158,12 @@ class DamageRun extends DamageWorld {
         "zeroed",
         earlier ? "stale" : "flipped",
       ] as const);
-      const offset = randomBelow(random, bytes.length);
+      return { path, kind, offset: randomBelow(random, bytes.length), earlier: earlier ?? bytes };
+    });
+    for (const damage of noticeable(drawn, before)) {
+      const { path, kind, offset } = damage;
       this.trace.say("fault", -1, `${host.name}: ${path} is ${kind} (${offset})`);
-      applyDamage(host.files, { path, kind, offset, earlier: earlier ?? bytes });
+      applyDamage(host.files, damage);
       this.counts.damagedFiles++;
     }
     const after = imageOf(host.files);

@@ -61,6 +61,19 @@ export function applyDamage(
   actions[kind]();
 }
 
+/**
+ * An old copy of the last remaining segment looks like a log that ended earlier, which no node can
+ * notice. That segment gets a flipped bit instead.
+ */
+export function noticeable(damages: readonly Damage[], image: DiskImage): Damage[] {
+  const last = segmentsOf(image).findLast(
+    (each) => !damages.some(({ path, kind }) => path === each && kind === "missing"),
+  );
+  return damages.map((damage) =>
+    damage.path === last && damage.kind === "stale" ? { ...damage, kind: "flipped" } : damage,
+  );
+}
+
 export function imageOf(files: SimulatedFileSystem): DiskImage {
   return new Map(files.paths().map((path) => [path, Buffer.from(files.contents(path))]));
 }
