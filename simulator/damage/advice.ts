@@ -43,8 +43,8 @@ export async function maybeHeal(world: DamageWorld, hasLostItem = false): Promis
   // A missing file may be put back, so a transfer waits until its values count as damaged.
   const awaitsFile = (): boolean =>
     hosts.some(({ node }) => (node?.values.status.unreadable ?? 0) > 0);
-  if (hasLostItem && !(await world.within(10_000, () => world.isHealthy)) && awaitsFile())
-    await world.within(limits.valueUnreadableMaxMs, () => world.isHealthy);
+  if (hasLostItem && !(await world.within(10_000, () => world.isHealthy)))
+    await world.within(limits.valueUnreadableMaxMs, () => world.isHealthy || !awaitsFile());
   await world.until("the cluster is healthy", () => world.isHealthy);
   return true;
 }

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { withLimits } from "../../simulator/cluster/small-limits.ts";
-import { messagesOf, recoverFrom } from "../../simulator/damage/advice.ts";
+import { maybeHeal, messagesOf, recoverFrom } from "../../simulator/damage/advice.ts";
 import { runDamageSeed } from "../../simulator/damage/damage-run.ts";
 import { DamageWorld, damageLimits } from "../../simulator/damage/damage-world.ts";
 import {
@@ -217,6 +217,31 @@ suite("P7: the last copy is never deleted", () => {
       world.start(world.hosts);
       await expectAll(world, c);
       await world.until("the segment is released", () => !nodeOf(c).wal.hasDamagedFile);
+    }));
+
+  test("a member rejoins once a value whose other copies are missing counts as damaged", () =>
+    withLimits({ ...damageLimits, valueUnreadableMaxMs: 90_000 }, async () => {
+      const world = new DamageWorld(1, { hosts: 3, partitions: 2 });
+      await world.fill();
+      await world.pass(2_100);
+      const lost = must(world.items[0]);
+      for (const host of world.hosts) {
+        host.end("kill");
+        for (const [path, bytes] of imageOf(host.files))
+          if (
+            host.number === 2
+              ? path.endsWith(".wal")
+              : /\.(val|pack)$/.test(path) && bytes.includes(lost.value)
+          )
+            host.files.loseFile(path);
+      }
+      world.start(world.hosts);
+      const startMs = world.time.monotonicMs();
+      assert.ok(await maybeHeal(world, true));
+      assert.ok(world.time.monotonicMs() - startMs >= 90_000, "the files had time to be put back");
+      const { readable, codes } = await world.read(nodeOf(world.host(2)));
+      assert.equal(codes.get(lost), "DATADAMAGED");
+      assert.ok(readable.includes(must(world.items.at(-1))));
     }));
 
   test("a seed of the damage simulation is clean", async () => {
