@@ -6,6 +6,7 @@ import type { Node } from "../../src/node/node.ts";
 import type { Partition } from "../../src/partition/partition.ts";
 import type { ClusterPort, Oracle } from "../cluster/cluster-port.ts";
 import { LogTimes } from "../cluster/checkers/log-times.ts";
+import { lastOperationMs } from "../cluster/checkers/operation-time.ts";
 import { drawInterval } from "../cluster/swarm.ts";
 import type { Trace } from "../cluster/trace.ts";
 import { Violation } from "../cluster/violation.ts";
@@ -157,8 +158,9 @@ export class DatabaseCluster implements ClusterPort, DatabaseWorld {
         for (const listener of this.#suspectedListeners) listener(number);
   }
 
-  #check(host: number, { id, position, number, timestamp, digest, log }: Partition): void {
-    this.oracle.times.note(id, { position, number, timestamp });
+  #check(host: number, replica: Partition): void {
+    const { id, position, number, timestamp, digest, log } = replica;
+    this.oracle.times.note(id, number, lastOperationMs(replica));
     this.trace.mix("host", host, id, position, number);
     const place = `partition ${id} at position ${position}`;
     const key = `${place} ${markOfToken(log.status().token)}`;

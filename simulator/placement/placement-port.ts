@@ -2,6 +2,7 @@
 import type { Node } from "../../src/node/node.ts";
 import type { ClusterPort, Oracle } from "../cluster/cluster-port.ts";
 import { LogTimes } from "../cluster/checkers/log-times.ts";
+import { lastOperationMs } from "../cluster/checkers/operation-time.ts";
 import { Violation } from "../cluster/violation.ts";
 import type { MemberHost } from "../members/member-host.ts";
 import type { Scene } from "./placement-shape.ts";
@@ -69,8 +70,9 @@ export class PlacementPort implements ClusterPort {
     if (node === undefined) return;
     if (isStopping) this.#stopping(host);
     else if (this.#isUnheard(node)) for (const listener of this.#suspicionListeners) listener(host);
-    for (const { id, position, number, timestamp, digest } of node.replicas) {
-      this.oracle.times.note(id, { position, number, timestamp });
+    for (const replica of node.replicas) {
+      const { id, position, number, digest } = replica;
+      this.oracle.times.note(id, number, lastOperationMs(replica));
       this.#applied[id] = Math.max(this.oracle.committed(id), position);
       const known = this.#digests.get(`${id} ${position}`);
       if (known === undefined) this.#digests.set(`${id} ${position}`, digest);

@@ -232,8 +232,7 @@ export class StateStory {
   /** @throws SimulationError if the history violates a guarantee. */
   check(): void {
     const times = new LogTimes();
-    for (let number = 1; number <= 200; number++)
-      times.note(0, { position: number, number, timestamp: number * numberMs });
+    for (let number = 1; number <= 200; number++) times.note(0, number, number * numberMs);
     checkStates({
       calls: this.calls,
       queues: new Map(queues.map((one) => [one.name, one])),

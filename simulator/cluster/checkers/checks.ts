@@ -12,6 +12,7 @@ import { roles } from "../../../src/raft/vocabulary.ts";
 import type { Configuration, ReplicaId, RaftRole, Term } from "../../../src/raft/vocabulary.ts";
 import type { Host } from "../host.ts";
 import { LogTimes } from "./log-times.ts";
+import { lastOperationMs } from "./operation-time.ts";
 import { Reigns } from "./reigns.ts";
 import { RosterChecks } from "./roster-checks.ts";
 import type { Trace } from "../trace.ts";
@@ -165,7 +166,12 @@ export class Checks {
     // Its state is being replaced by a checkpoint of another replica.
     if (log instanceof AbsentLog) return;
     seen.position = position;
-    this.times.note(partition, copy, copy.stack.pressure.has("diskRefusesResults"));
+    this.times.note(
+      partition,
+      number,
+      lastOperationMs(copy),
+      copy.stack.pressure.has("diskRefusesResults"),
+    );
     const base = host.group(partition)?.raft.baseIndex ?? 0;
     if (base > checkpointer.position || checkpointer.position > position) {
       throw new Violation(

@@ -3,22 +3,14 @@
  * goes back, so two known points bound the time between them.
  */
 import { must } from "../../../src/base/assert.ts";
-import type { Moment } from "../../../src/machines/machine.ts";
 
 interface Points {
   /** Ascending; `times` holds the log time of each. */
   readonly numbers: number[];
   readonly times: number[];
-  /** The indexes of the points whose time may be that of a later entry, such as a tick. */
-  readonly inexact: Set<number>;
-  /** The highest position at which the last number was seen. */
-  position: number;
   /** The indexes of the points at which a full disk paced the delivery of sessions. */
   readonly paced: Set<number>;
 }
-
-/** A replica after an event. */
-type Applied = Pick<Moment, "position" | "number" | "timestamp">;
 
 export class LogTimes {
   readonly #partitions: Points[] = [];
@@ -27,13 +19,9 @@ export class LogTimes {
    * Records the log time at which an operation was applied. Ignores numbers that do not exceed the
    * last one recorded.
    */
-  note(partition: number, { position, number, timestamp }: Applied, isPaced = false): void {
-    const points = this.#of(partition);
-    const { numbers, times, inexact, paced } = points;
-    if (number === numbers.at(-1)) points.position = Math.max(points.position, position);
+  note(partition: number, number: number, timestamp: number, isPaced = false): void {
+    const { numbers, times, paced } = this.#of(partition);
     if (numbers.length > 0 && number <= must(numbers.at(-1))) return;
-    if (position !== points.position + 1) inexact.add(numbers.length);
-    points.position = position;
     if (isPaced) paced.add(numbers.length);
     numbers.push(number);
     times.push(timestamp);
@@ -47,9 +35,9 @@ export class LogTimes {
 
   /** The earliest time at which the operation can have been applied; 0 if unknown. */
   earliest(partition: number, number: number): number {
-    const { numbers, times, inexact } = this.#of(partition);
+    const { numbers, times } = this.#of(partition);
     const at = firstAtLeast(numbers, number);
-    if (numbers[at] === number && !inexact.has(at)) return must(times[at]);
+    if (numbers[at] === number) return must(times[at]);
     return times[at - 1] ?? 0;
   }
 
@@ -61,13 +49,7 @@ export class LogTimes {
   }
 
   #of(partition: number): Points {
-    return (this.#partitions[partition] ??= {
-      numbers: [],
-      times: [],
-      inexact: new Set(),
-      position: 0,
-      paced: new Set(),
-    });
+    return (this.#partitions[partition] ??= { numbers: [], times: [], paced: new Set() });
   }
 }
 
