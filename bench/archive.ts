@@ -1,7 +1,7 @@
 /**
  * What a continuous backup costs, and how long a backup and a restore take. README.md has the method.
  *
- *     node --import tsx bench/archive.ts [--only jobs,backlog] [--stores directory,SeaweedFS]
+ *     node bench/archive.ts [--only jobs,backlog] [--stores directory,SeaweedFS]
  *         [--rounds 5] [--quick]
  *
  * The parts `busy` and `export` run only if they are named. It fails if a restored value is wrong,

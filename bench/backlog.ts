@@ -2,7 +2,7 @@
  * A backlog of 20 GB in tasks of 4 KB, on one node with `--max-memory 512MiB`. See README.md for
  * the method.
  *
- *     node --import tsx bench/backlog.ts [--gigabytes 20] [--quick]
+ *     node bench/backlog.ts [--gigabytes 20] [--quick]
  *
  * Fails if a task is wrong, missing or out of order, or if memory exceeds the limit.
  */

@@ -1,7 +1,7 @@
 /**
  * The size of the library for browsers, as built and as a web server would compress it.
  *
- *     node --import tsx bench/bundle-size.ts
+ *     node bench/bundle-size.ts
  */
 import { readFileSync } from "node:fs";
 import { brotliCompressSync, gzipSync } from "node:zlib";

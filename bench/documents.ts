@@ -2,7 +2,7 @@
  * Truba's document replica beside Yjs, Automerge and Loro: the map and list cells of
  * crdt-benchmarks, and a healing partition. README.md has the method.
  *
- *     node --import tsx bench/documents.ts [--only B1.8,heal] [--rounds 5] [--quick]
+ *     node bench/documents.ts [--only B1.8,heal] [--rounds 5] [--quick]
  */
 import { fork } from "node:child_process";
 import { once } from "node:events";
@@ -31,7 +31,7 @@ const names = chosen("only", flags.only, cells);
 
 function startWorker(library: LibraryName) {
   const child = fork(new URL("harness/documents/documents-worker.ts", import.meta.url), [library], {
-    execArgv: ["--max-old-space-size=4096", "--import", "tsx"],
+    execArgv: ["--max-old-space-size=4096"],
     // Unlike JSON, this preserves Infinity in results.
     serialization: "advanced",
   });

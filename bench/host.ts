@@ -1,7 +1,7 @@
 /**
  * What Truba costs the application that embeds it. README.md has the method.
  *
- *     node --import tsx bench/host.ts [--against CHECKOUT] [--rounds 5] [--quick]
+ *     node bench/host.ts [--against CHECKOUT] [--rounds 5] [--quick]
  *         [--only bare,steady,slow,lone,stall,open,takeover,idle,cold,load,server-idle,server-stall]
  */
 import { cpSync, mkdtempSync, rmSync } from "node:fs";

@@ -2,7 +2,7 @@
  * The memory that each kind of item needs while its value of 1,000 bytes is on disk: the growth of
  * the data that a node counts towards its limit. docs/operations/memory.md has the results.
  *
- *     node --import tsx bench/item-memory.ts [--count 100000] [--only PATTERN] [--quick]
+ *     node bench/item-memory.ts [--count 100000] [--only PATTERN] [--quick]
  */
 import { randomBytes, randomInt, randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";

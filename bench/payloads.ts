@@ -2,7 +2,7 @@
  * Real payloads beside Redis and BullMQ, for long enough to include checkpoints. README.md has the
  * method.
  *
- *     node --import tsx bench/payloads.ts [--only 1kb,8kb,50kb,backlog,jobs] [--rounds 5] [--quick]
+ *     node bench/payloads.ts [--only 1kb,8kb,50kb,backlog,jobs] [--rounds 5] [--quick]
  */
 import { parseArgs } from "node:util";
 import { chosen, positive } from "./harness/flags.ts";

@@ -2,7 +2,7 @@
  * Truba beside the queues and workflow engines that a user would choose instead. README.md has the
  * method, and shows how to install the peers.
  *
- *     node --import tsx bench/peers.ts [--peers DIR] [--against CHECKOUT] [--sync-ms 2]
+ *     node bench/peers.ts [--peers DIR] [--against CHECKOUT] [--sync-ms 2]
  *         [--tables jobs,slow-disk,runs,program,maps,writes] [--sides NAME,NAME] [--cells NAME,NAME]
  *         [--rounds 5] [--seconds 0.8] [--backlog COUNT] [--quick]
  *

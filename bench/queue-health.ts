@@ -2,7 +2,7 @@
  * What the health of queues costs: a scrape with many queues, and the CPU of a job. README.md has
  * the method.
  *
- *     node --import tsx bench/queue-health.ts [--against CHECKOUT] [--rounds 41] [--quick]
+ *     node bench/queue-health.ts [--against CHECKOUT] [--rounds 41] [--quick]
  */
 import assert from "node:assert/strict";
 import { parseArgs } from "node:util";

@@ -1,7 +1,7 @@
 /**
  * The benefit and the cost of more nodes. README.md has the method.
  *
- *     node --import tsx bench/scale.ts [--only sizes,forward] [--rounds 5] [--quick]
+ *     node bench/scale.ts [--only sizes,forward] [--rounds 5] [--quick]
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";

@@ -2,7 +2,7 @@
  * The cost of a task in one of many fair or serial groups, beside a task without a group. README.md
  * has the method.
  *
- *     node --import tsx bench/task-groups.ts [--groups 100000] [--rounds 5] [--quick]
+ *     node bench/task-groups.ts [--groups 100000] [--rounds 5] [--quick]
  */
 import assert from "node:assert/strict";
 import { parseArgs } from "node:util";

@@ -17,7 +17,7 @@ spec:
     seccompProfile: { type: RuntimeDefault }
   containers:
     - name: truba
-      image: registry.example/truba:0.8.0
+      image: registry.example/truba:0.9.0
       command: [sleep, infinity]
       securityContext:
         allowPrivilegeEscalation: false

@@ -81,7 +81,7 @@ spec:
       containers:
         - name: truba
           # Replace it by the image that you have built and pushed.
-          image: registry.example/truba:0.8.0
+          image: registry.example/truba:0.9.0
           args:
             - serve
             - --name=$(POD)

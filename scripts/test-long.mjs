@@ -71,7 +71,7 @@ function roundJobs({ isAlone }) {
   return chosenOf(rounds)
     .filter(([, round]) => (round.isAlone ?? false) === isAlone)
     .map(([title, { command, size, progress }]) => {
-      const line = `--import tsx ${filledIn(command, size)}`;
+      const line = filledIn(command, size);
       const run = { ...limits, args: line.split(" "), notes: noteworthy, progress };
       const job = programJob(report, { ...run, hasPrecedence, title, again: `node ${line}` });
       return isAlone && !hasPrecedence ? unlessBusy(title, job) : job;

@@ -153,7 +153,7 @@ async function simulationJobs() {
   // If the simulator cannot be bundled, running its sources reports why.
   const program = await bundles.program(simulator).then(
     (bundle) => [bundle],
-    () => ["--import", "tsx", simulator],
+    () => [simulator],
   );
   return wanted.map((flags) =>
     programJob(report, {

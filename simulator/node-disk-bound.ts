@@ -3,7 +3,7 @@
  * again, while others are overwritten without end. All files count at every step, even during a
  * merge.
  *
- *     node --import tsx simulator/node-disk-bound.ts --overwrites 10000000
+ *     node simulator/node-disk-bound.ts --overwrites 10000000
  */
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";

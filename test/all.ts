@@ -1,11 +1,11 @@
 /**
  * Runs test files in this one process. `npm test` starts a bundle of it for each group of folders.
  *
- *   node --import tsx test/all.ts                            all but those in test/processes/
- *   node --import tsx test/all.ts wal cli/                   files whose path has one of the words
- *   node --import tsx test/all.ts --files wal/wal.test.ts    these files, also in test/processes/
- *   node --import tsx test/all.ts --postgres client/records  with the log in a new PostgreSQL server
- *   node --import tsx --test-name-pattern=P7 test/all.ts     tests whose title matches
+ *   node test/all.ts                            all but those in test/processes/
+ *   node test/all.ts wal cli/                   files whose path has one of the words
+ *   node test/all.ts --files wal/wal.test.ts    these files, also in test/processes/
+ *   node test/all.ts --postgres client/records  with the log in a new PostgreSQL server
+ *   node --test-name-pattern=P7 test/all.ts     tests whose title matches
  */
 import { after } from "node:test";
 import { parseArgs } from "node:util";

@@ -3,7 +3,7 @@ import { hasLongRound, testFiles } from "./test-files.mjs";
 
 /**
  * @typedef {object} Round A script with real processes.
- * @property {string} command After `node --import tsx`. `#` stands for the size, `@` for the seed.
+ * @property {string} command After `node`. `#` stands for the size, `@` for the seed.
  * @property {readonly [usual: number, full: number]} [size]
  * @property {RegExp} [progress] Selects output lines that are printed at once.
  * @property {boolean} [isAlone] It limits a pause or keeps a pace, so nothing runs beside it.

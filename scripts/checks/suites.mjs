@@ -25,7 +25,7 @@ export async function bundleSuites(bundles) {
   } catch (error) {
     // From the sources, only the files that import the broken one fail.
     console.log(`The tests run from their sources, because bundling failed. ${String(error)}`);
-    return { args: ["--import", "tsx", "--enable-source-maps", "test/all.ts"] };
+    return { args: ["--enable-source-maps", "test/all.ts"] };
   }
 }
 

@@ -3,7 +3,7 @@
  * backups of a cluster, and a writer's directory. test/stored-archive.test.ts opens it. The bodies of
  * entries and bases have their own samples, so little data is enough.
  *
- *     node --import tsx scripts/release/store-archive.ts test/stored/archive-VERSION.json.gz
+ *     node scripts/release/store-archive.ts test/stored/archive-VERSION.json.gz
  */
 import assert from "node:assert/strict";
 import { existsSync, writeFileSync } from "node:fs";
@@ -28,7 +28,7 @@ const settings = { restore: true, tuning: { partBytes: 2_048, basePiecesCount: 5
 
 const [target = ""] = process.argv.slice(2);
 if (!target.endsWith(".json.gz") || existsSync(target)) {
-  console.error("usage: node --import tsx scripts/release/store-archive.ts NEW_FILE.json.gz");
+  console.error("usage: node scripts/release/store-archive.ts NEW_FILE.json.gz");
   process.exit(2);
 }
 const sample: ArchiveSample = { ...(await continuous()), timed: await timed() };

@@ -2,7 +2,7 @@
  * Stores histories of workflows as this version writes them, with every kind of event. Every later
  * version must replay and show them. A stored file is never regenerated.
  *
- *     node --import tsx scripts/release/store-histories.ts test/stored/histories-VERSION.json [RUN…]
+ *     node scripts/release/store-histories.ts test/stored/histories-VERSION.json [RUN…]
  */
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
@@ -27,7 +27,7 @@ import { keepAlive } from "../../test/support/node-builder.ts";
 
 const [target, ...chosen] = process.argv.slice(2);
 if (target === undefined) {
-  console.error("usage: node --import tsx scripts/release/store-histories.ts FILE [RUN…]");
+  console.error("usage: node scripts/release/store-histories.ts FILE [RUN…]");
   process.exit(2);
 }
 // Stack frames would store the paths of this checkout.

@@ -3,7 +3,7 @@
  * entry has its outcome and the digest after it. test/stored-operations.test.ts replays them. The
  * script fails while the scenes lack an operation code, a field of a request, or a table.
  *
- *     node --import tsx scripts/release/store-operations.ts test/stored/operations-VERSION.json.gz
+ *     node scripts/release/store-operations.ts test/stored/operations-VERSION.json.gz
  */
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";

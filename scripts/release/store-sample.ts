@@ -2,7 +2,7 @@
  * Stores data as a built Truba writes it, for test/stored/: a data directory, a cluster's, a
  * PostgreSQL schema or a backup. A released version's data must open intact in every later one.
  *
- *     BUILT_MAIN=/path/of/that/version/dist/cli/main.js node --import tsx scripts/release/store-sample.ts test/stored/0.5.0-spread
+ *     BUILT_MAIN=/path/of/that/version/dist/cli/main.js node scripts/release/store-sample.ts test/stored/0.5.0-spread
  *
  * The end of the folder's name selects the kind: `-cluster`, `-spread`, `-postgres`, `-backup`, or
  * else a standalone node. Runs and inbox rows are written by the library of the same build.
@@ -82,7 +82,7 @@ const [target = ""] = process.argv.slice(2);
 const builtMain = process.env["BUILT_MAIN"];
 if (target === "" || builtMain === undefined || existsSync(target)) {
   const script = "scripts/release/store-sample.ts NEW_FOLDER[-cluster|-spread|-postgres|-backup]";
-  console.error(`usage: BUILT_MAIN=…/dist/cli/main.js node --import tsx ${script}`);
+  console.error(`usage: BUILT_MAIN=…/dist/cli/main.js node ${script}`);
   process.exit(2);
 }
 // Stack frames would store the paths of this checkout.

@@ -5,7 +5,7 @@
  * bundled tasks, one with "transfer" the pack of an unfinished transfer, and a backup's with "inbox"
  * a row of each verb.
  *
- *     node --import tsx scripts/release/store-values.ts test/stored/values-FORMAT.(json|backup|sql).gz
+ *     node scripts/release/store-values.ts test/stored/values-FORMAT.(json|backup|sql).gz
  */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

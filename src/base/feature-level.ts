@@ -8,9 +8,15 @@
 export const firstLevel = 1;
 
 /** The highest level that this version supports. */
-export const maxLevel = 5;
+export const maxLevel = 6;
 
-export type Level = 1 | 2 | 3 | 4 | typeof maxLevel;
+/** The level of the previous release. No node serves below it. */
+export const minLevel = 5;
+
+/** The previous release: the oldest version whose nodes and libraries work with this one. */
+export const minVersion = "0.8.0";
+
+export type Level = 1 | 2 | 3 | 4 | 5 | typeof maxLevel;
 
 /**
  * The level that added each feature. A released level never changes. A verb, an operation or a

@@ -95,7 +95,7 @@ export type ArchiveStatus = ValuesOf<typeof archive>;
 const localStatus = {
   cluster: heartbeat.cluster,
   node: member.name,
-  version: text("version of Truba", { example: "0.8.0" }),
+  version: text("version of Truba", { example: "0.9.0" }),
   condition: choice(["serving", "diskfull", "draining", "stopped"], "the node's operating state"),
   level: count("the cluster's feature level", { example: 5 }),
   upgrade: text("the next step of an unfinished upgrade").optional(),

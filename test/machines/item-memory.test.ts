@@ -11,7 +11,7 @@ import type { Sample } from "./item-measure.ts";
 // @inputs test/machines/item-measure.ts
 
 /** V8 must not compile or sweep in the background, or discard code, between two samples. */
-const flags = ["--expose-gc", "--single-threaded", "--no-flush-bytecode", "--import", "tsx"];
+const flags = ["--expose-gc", "--single-threaded", "--no-flush-bytecode"];
 /** What V8 keeps about the functions that it compiles meanwhile. */
 const noiseBytes = 131_072;
 

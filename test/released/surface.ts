@@ -1,7 +1,7 @@
 /**
  * The names that programs use, one line for each: the library's exports with their members, the
  * command line, settings, commands, routes, their fields, metrics, SQL arguments and error codes.
- * `node --import tsx test/released/surface.ts > test/released/VERSION.txt` stores those of a release.
+ * `node test/released/surface.ts > test/released/VERSION.txt` stores those of a release.
  */
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
@@ -76,7 +76,7 @@ function members(entries?: string[]): readonly string[] {
 }
 
 function commandLine(): readonly string[] {
-  const args = ["--import", "tsx", "test/released/command-line.ts"];
+  const args = ["test/released/command-line.ts"];
   return execFileSync(process.execPath, args, { cwd: repository, encoding: "utf8" })
     .trim()
     .split("\n");

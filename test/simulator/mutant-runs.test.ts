@@ -18,7 +18,7 @@ function runMutant(replacement: string, catches: object) {
   mkdirSync(join(folder.path, "mutants"));
   writeFileSync(join(folder.path, "mutants", "value-bug.patch"), patch);
   writeFileSync(catchesFile, JSON.stringify(catches));
-  const args = ["--import", "tsx", "scripts/mutants.ts", "--folder", folder.path];
+  const args = ["scripts/mutants.ts", "--folder", folder.path];
   const { status, stdout, stderr } = spawnSync(process.execPath, [...args, "--minutes", "0.001"], {
     cwd: repository,
     encoding: "utf8",

@@ -3,7 +3,7 @@
  * file watchers, beside ORMs, and on other runtimes. It needs a registry, Chromium, PostgreSQL, and
  * micromamba for the versions of Node.js.
  *
- *     npm run build && node --import tsx test/long/applications/main.ts [--only REGEX]
+ *     npm run build && node test/long/applications/main.ts [--only REGEX]
  */
 import { parseArgs } from "node:util";
 import { examples } from "./examples.ts";

@@ -2,7 +2,7 @@
  * Plays the stories of scenario.ts with the built package, on SeaweedFS and on a directory. A small
  * disk needs the right to create a mount namespace.
  *
- *     npm run build && node --import tsx test/long/archive/main.ts [--only REGEX] [--kills N] [--seed N]
+ *     npm run build && node test/long/archive/main.ts [--only REGEX] [--kills N] [--seed N]
  */
 import { spawnSync } from "node:child_process";
 import { parseArgs } from "node:util";

@@ -1,5 +1,5 @@
 /**
- * `node --import tsx test/long/cluster/main.ts --faults kill,pause --rounds 20 --seed N`: injects
+ * `node test/long/cluster/main.ts --faults kill,pause --rounds 20 --seed N`: injects
  * leader and follower faults under load. For network cuts it reruns itself in its own network
  * namespace.
  */

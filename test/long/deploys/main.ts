@@ -1,7 +1,7 @@
 /**
  * Restarts every kind of deployment under running tasks, sessions and workflow steps.
  *
- *     npm run build && node --import tsx test/long/deploys/main.ts
+ *     npm run build && node test/long/deploys/main.ts
  *         [--count 200] [--seconds 20] [--only REGEX]
  */
 import { parseArgs } from "node:util";

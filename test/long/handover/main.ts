@@ -3,7 +3,7 @@
  * At the end every acknowledged task must exist and none may be acknowledged twice. No two processes
  * may ever have owned the data directory at the same time. PM2 comes from the registry.
  *
- *     npm run build && node --import tsx test/long/handover/main.ts [--rounds 20]
+ *     npm run build && node test/long/handover/main.ts [--rounds 20]
  */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";

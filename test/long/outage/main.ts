@@ -2,7 +2,7 @@
  * Plays the scenario of simulator/outage/ with real processes of the built package. It needs Linux,
  * and a full disk needs the right to create a mount namespace.
  *
- *     npm run build && node --import tsx test/long/outage/main.ts [--only REGEX] [--verbose]
+ *     npm run build && node test/long/outage/main.ts [--only REGEX] [--verbose]
  */
 import { spawnSync } from "node:child_process";
 import { parseArgs } from "node:util";

@@ -3,7 +3,7 @@
  * under pauses and kills. There must never be two owners, and no acknowledged task may be lost or
  * doubled. Needs Linux and the right to run `unshare -n`.
  *
- *     npm run build && node --import tsx test/long/ownership/main.ts [--rounds 300] [--seed N]
+ *     npm run build && node test/long/ownership/main.ts [--rounds 300] [--seed N]
  */
 import assert from "node:assert/strict";
 import { parseArgs } from "node:util";

@@ -3,7 +3,7 @@
  * It needs root on Debian x86-64, and a registry. A platform fails if one of its tools is missing,
  * and prints the command that installs it.
  *
- *     npm run build && node --import tsx test/long/platforms/main.ts [--only REGEX]
+ *     npm run build && node test/long/platforms/main.ts [--only REGEX]
  */
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";

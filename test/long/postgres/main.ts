@@ -1,7 +1,7 @@
 /**
  * The long form of test/long/postgres/postgres-rounds.ts.
  *
- *     npm run build && node --import tsx test/long/postgres/main.ts [--rounds 20]
+ *     npm run build && node test/long/postgres/main.ts [--rounds 20]
  */
 import assert from "node:assert/strict";
 import { parseArgs } from "node:util";

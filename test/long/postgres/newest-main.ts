@@ -3,7 +3,7 @@
  * certificate. TRUBA_TEST_POSTGRES_BIN names the folder of its programs. Without it, micromamba
  * installs them from conda-forge into a temporary folder.
  *
- *     node --import tsx test/long/postgres/newest-main.ts
+ *     node test/long/postgres/newest-main.ts
  */
 import { execFileSync, spawnSync } from "node:child_process";
 import { chmodSync } from "node:fs";

@@ -1,7 +1,7 @@
 /**
  * The long form of test/long/transactions/transaction-rounds.ts.
  *
- *     npm run build && node --import tsx test/long/transactions/main.ts
+ *     npm run build && node test/long/transactions/main.ts
  *         [--transactions 10000] [--rounds 10] [--seed N]
  */
 import { parseArgs } from "node:util";

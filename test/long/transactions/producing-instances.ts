@@ -109,7 +109,7 @@ export class EmbeddedInstance implements ProducingInstance {
   async start(): Promise<void> {
     const { folder, url, deadAfterMs, seed } = this.#options;
     const program = join(import.meta.dirname, "producing-program.ts");
-    const words = ["--import", "tsx", program, folder, url, String(deadAfterMs), String(seed)];
+    const words = [program, folder, url, String(deadAfterMs), String(seed)];
     const running = new RunningProcess([process.execPath, ...words], {
       directory: import.meta.dirname,
     });

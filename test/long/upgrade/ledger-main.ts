@@ -2,7 +2,7 @@
  * Workers of the last release and of this build take turns on the random programs of
  * `simulator/ledger/`, at random writes. Odd seeds play before the upgrade is finished.
  *
- *     node --import tsx test/long/upgrade/ledger-main.ts --release CLONE --seed 1 --programs 500
+ *     node test/long/upgrade/ledger-main.ts --release CLONE --seed 1 --programs 500
  *
  * `test/long/upgrade/main.ts` runs this with the clone that it has built.
  */

@@ -5,7 +5,7 @@
  * large values of all steps. At the end no write is lost or doubled. Workers of both versions share
  * runs throughout. The programs of the released manual must still compile and run.
  *
- *     npm run build && node --import tsx test/long/upgrade/main.ts
+ *     npm run build && node test/long/upgrade/main.ts
  *
  * `--release` names a clone of the release that is built already.
  */
@@ -236,7 +236,7 @@ async function assertRollsBack(backup: string, tag: string, config: string): Pro
 console.log(`the released manual: All held: ${await assertManualHolds(release)} programs`);
 const ledger = [join(import.meta.dirname, "ledger-main.ts"), "--release", release];
 const programs = ["--seed", String(randomInt(2 ** 30)), "--programs", "500"];
-execFileSync(process.execPath, ["--import", "tsx", ...ledger, ...programs], { stdio: "inherit" });
+execFileSync(process.execPath, [...ledger, ...programs], { stdio: "inherit" });
 await upgrade("own log", []);
 if (noPostgres === false) {
   await using server = await PostgresServer.create();

@@ -4,7 +4,7 @@
  * the live data must not grow after the first day. Expired runs wait for a checkpoint and for
  * compaction, so the second day is the measure for memory and files.
  *
- *     node --import tsx test/long/workflows/days.ts [--runs 100000] [--days 3]
+ *     node test/long/workflows/days.ts [--runs 100000] [--days 3]
  */
 import assert from "node:assert/strict";
 import { readdirSync, statSync } from "node:fs";

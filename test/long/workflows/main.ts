@@ -2,7 +2,7 @@
  * Sagas under kills of workers and nodes, with a deploy of changed code in the middle. With
  * `--payroll`, one map in a shared directory instead.
  *
- *     npm run build && node --import tsx test/long/workflows/main.ts
+ *     npm run build && node test/long/workflows/main.ts
  *         [--runs 10000 | --payroll PEOPLE] [--seed N] [--spread | --postgres]
  */
 import assert from "node:assert/strict";

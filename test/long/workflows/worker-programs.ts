@@ -18,7 +18,7 @@ export class WorkerPrograms implements AsyncDisposable {
     const ended = await this.programs[place]?.end("SIGKILL");
     if (ended !== undefined)
       assert.equal(ended.signal, "SIGKILL", `a worker has ended by itself: ${ended.stderr}`);
-    const worker = new Program(["--import", "tsx", this.#file, ...words], import.meta.dirname);
+    const worker = new Program([this.#file, ...words], import.meta.dirname);
     this.programs[place] = worker;
     assert.ok(await worker.says(/ready/, 60_000), worker.text);
   }

@@ -24,7 +24,7 @@ suite("the data directory lock", () => {
     test(title, { skip: process.platform === "win32" }, async () => {
       using place = new TemporaryDirectory();
       const directory = place.path;
-      const args = ["--import", "tsx", "--input-type=module", "-e", program, directory, platform];
+      const args = ["--input-type=module", "-e", program, directory, platform];
       await using owner = new Program(args, import.meta.dirname);
       assert.ok(await owner.says(/^locked$/), owner.text);
       const files = new NodeFileSystem(platform);

@@ -17,7 +17,7 @@ async function measured(code: string): Promise<Record<string, number>> {
     import { ProcessMemory } from "${pathToFileURL(resolve("src/cli/process-memory.ts")).href}";
     const memory = new ProcessMemory();
     ${code}`;
-  const flags = ["--import", "tsx", "--expose-gc", "--input-type=module", "-e", program];
+  const flags = ["--expose-gc", "--input-type=module", "-e", program];
   const { stdout } = await promisify(execFile)(process.execPath, flags);
   return JSON.parse(stdout) as Record<string, number>;
 }

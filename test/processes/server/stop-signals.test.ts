@@ -26,7 +26,7 @@ function stopping(ms: number): Program {
     });
     console.log("ready");
     setInterval(() => {}, 1000);`;
-  return new Program(["--import", "tsx", "--input-type=module", "-e", program], repository);
+  return new Program(["--input-type=module", "-e", program], repository);
 }
 
 suite("shutdown on signals", () => {

@@ -53,7 +53,7 @@ async function handleUntilKilled(
   const fixture = join(import.meta.dirname, "../../support/processes/session-handlers.ts");
   const child = spawn(
     process.execPath,
-    ["--import", "tsx", fixture, directory, log, String(random.u32())],
+    [fixture, directory, log, String(random.u32())],
     { stdio: ["ignore", "pipe", "inherit"] },
   );
   const ended = once(child, "close");

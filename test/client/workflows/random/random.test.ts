@@ -26,7 +26,7 @@ test("random workflows end as their histories imply, wherever a worker is interr
   let playsCount = 0;
   for (let seed = firstSeed; seed < firstSeed + seedsCount; seed++)
     playsCount += await playRound((play) => playSeed(seed, play)).catch((error: Error) => {
-      const again = `SEED=${seed} SEEDS=1 node --import tsx test/client/workflows/random/random.test.ts`;
+      const again = `SEED=${seed} SEEDS=1 node test/client/workflows/random/random.test.ts`;
 
       throw new Error(`${error.message}\nagain: ${again}`, { cause: error.cause ?? error });
     });
