@@ -1,5 +1,5 @@
 /**
- * Runs a TypeScript program of this repository from a bundle, which is faster than under tsx.
+ * Runs a TypeScript program of this repository from a bundle, which is faster than its sources.
  *
  *   node scripts/bundled.mjs simulator/main.ts --seeds 10
  */

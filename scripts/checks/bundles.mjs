@@ -1,6 +1,6 @@
 /**
- * Bundles tests and simulations with esbuild. A bundle starts sooner than the sources under tsx,
- * and the simulator runs about a third faster from it.
+ * Bundles tests and simulations with esbuild. A bundle starts sooner than the sources, whose
+ * types Node must strip in every process.
  */
 import fs from "node:fs";
 import { createRequire, SourceMap } from "node:module";

@@ -5,7 +5,7 @@
 import sortedBtree from "sorted-btree";
 import type { HeapMeter } from "./heap-meter.ts";
 
-/** Node imports this CommonJS package as a whole. Bundlers, tsx and Bun unwrap its default. */
+/** Node imports this CommonJS package as a whole. Bundlers and Bun unwrap its default. */
 const BTree = sortedBtree.default ?? sortedBtree;
 
 type Pair = readonly [number, number];

@@ -208,8 +208,7 @@ export class Target implements AsyncDisposable {
     const bytesPerSecond = bytesPerSecondOf(this.#plan);
     const assignment: Assignment = { build, scenario, bytesPerSecond, database };
     const program = join(import.meta.dirname, "application.ts");
-    const node = [process.execPath, "--import", import.meta.resolve("tsx")];
-    this.#application = new RunningProcess([...node, program, JSON.stringify(assignment)], {
+    this.#application = new RunningProcess([process.execPath, program, JSON.stringify(assignment)], {
       environment,
     });
     await this.ask("report");

@@ -204,13 +204,7 @@ suite("the package", { skip: notBuilt }, () => {
     installed("runs from an ES module, and passes strict type checks with `nodenext`", () => {
       const checked = typeCheck(folder, usage, { module: "nodenext" });
       assert.equal(checked.code, 0, checked.output);
-      const ran = runNode(
-        folder,
-        "--import",
-        `file://${ofRepository("tsx/dist/esm/index.mjs")}`,
-        "usage.ts",
-      );
-      assert.equal(ran.output, "NOQUEUE true hello function\n");
+      assert.equal(runNode(folder, "usage.ts").output, "NOQUEUE true hello function\n");
     });
 
     installed("passes the same type checks with `bundler` resolution", () => {

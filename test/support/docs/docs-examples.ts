@@ -95,8 +95,7 @@ export class ExampleFolder {
 
   /** Runs the examples in order, in one process. */
   async outcomes(): Promise<readonly Outcome[]> {
-    const tsx = join(repository, "node_modules", "tsx", "dist", "esm", "index.mjs");
-    const { output } = await this.#run(["--import", `file://${tsx}`, "run.mjs"]);
+    const { output } = await this.#run(["run.mjs"]);
     const parts = output.split(/^\0begin\n/m).slice(1);
     return this.#examples.map((_, i) => {
       const [printed = "", end] = (parts[i] ?? "").split("\0end ");
@@ -110,7 +109,6 @@ export class ExampleFolder {
   #run(args: readonly string[]): Promise<{ output: string }> {
     const child = spawn(process.execPath, args, {
       cwd: this.#path,
-      env: { ...process.env, TSX_TSCONFIG_PATH: join(this.#path, "tsconfig.json") },
       stdio: ["ignore", "pipe", "pipe"],
       timeout: 300_000 * stretchMax,
     });
@@ -124,6 +122,13 @@ export class ExampleFolder {
   }
 }
 
+/** The sources of the package's entry points. */
+const paths = {
+  truba: [join(repository, "src", "index.ts")],
+  "truba/browser": [join(repository, "src", "browser.ts")],
+  "truba/bullmq": [join(repository, "src", "bullmq.ts")],
+};
+
 /** The repository's compiler settings, plus path mappings for the package name. */
 const settings = {
   extends: join(repository, "tsconfig.json"),
@@ -131,11 +136,7 @@ const settings = {
     typeRoots: [join(repository, "node_modules", "@types")],
     allowJs: false,
     checkJs: false,
-    paths: {
-      truba: [join(repository, "src", "index.ts")],
-      "truba/browser": [join(repository, "src", "browser.ts")],
-      "truba/bullmq": [join(repository, "src", "bullmq.ts")],
-    },
+    paths,
   },
   include: ["example-*.ts"],
 };
@@ -143,6 +144,13 @@ const settings = {
 /** Returns a script that runs each example in its own working directory. */
 function runner(count: number): string {
   return `
+import { registerHooks } from "node:module";
+import { pathToFileURL } from "node:url";
+const paths = ${JSON.stringify(paths)};
+registerHooks({
+  resolve: (name, context, next) =>
+    next(Object.hasOwn(paths, name) ? pathToFileURL(paths[name][0]).href : name, context),
+});
 for (let i = 0; i < ${count}; i++) {
   process.chdir(new URL("place-" + i, import.meta.url).pathname);
   process.stdout.write("\\0begin\\n");
