@@ -12,6 +12,13 @@ export function isDate(value: unknown): value is Date {
   return typeof value === "object" && tagOf(value) === "[object Date]";
 }
 
+/** The class of a Temporal object, such as `Duration`, or `undefined` for any other value. */
+export function temporalTypeOf(value: unknown): string | undefined {
+  if (typeof value !== "object" || value === null) return undefined;
+  const tag: unknown = Reflect.get(value, Symbol.toStringTag);
+  return typeof tag === "string" && tag.startsWith("Temporal.") ? tag.slice(9) : undefined;
+}
+
 export function isError(value: unknown): value is Error {
   return value instanceof Error || /^\[object (?:Error|DOMException)\]$/.test(tagOf(value));
 }

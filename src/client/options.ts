@@ -4,6 +4,7 @@
  */
 import { type ErrorCode, TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
+import { temporalTypeOf } from "../base/realm.ts";
 import { shown } from "../base/shown-value.ts";
 import { suggestion } from "../base/suggestion.ts";
 import { type Counterparts, counterparts } from "./counterparts.ts";
@@ -31,6 +32,12 @@ export function optionsOf<Options extends object>(
   // The caller may change its object before the call has read it.
   // Only a plain object is copied, since another may inherit options.
   const isPlain = Object.getPrototypeOf(given) === Object.prototype;
+  // A Temporal object has no enumerable names, so it would pass for empty options.
+  if (!isPlain && temporalTypeOf(given) !== undefined)
+    throw new TrubaError(
+      code,
+      `the options of ${of} are ${shown(given)}; pass it as one of the options: ${Object.keys(names).join(", ")}`,
+    );
   let options: Partial<Options> = isPlain ? { ...given } : given;
   for (const name in given) {
     const value: unknown = given[name];

@@ -33,7 +33,7 @@ export type {
   DocumentSubscription,
   DocumentUpdate,
 } from "./documents/document-subscription.ts";
-export type { Duration } from "./duration.ts";
+export type { Duration, Time } from "./duration.ts";
 export type { Group, Synchronous } from "./group.ts";
 export type {
   GroupQueue,

@@ -13,7 +13,7 @@ import {
   writeNames,
   type WriteOptions,
 } from "./caller.ts";
-import { type Duration, momentMs, optionalMs } from "./duration.ts";
+import { type Duration, momentMs, optionalMs, type Time } from "./duration.ts";
 import { nameGiven, type NamesOf, optionsOf } from "./options.ts";
 import { type KeepRule, profileFields } from "./queues/queue-options.ts";
 import { type ValueCodec, withValue } from "./values.ts";
@@ -34,8 +34,8 @@ export interface ScheduleOptions extends WriteOptions {
   readonly every?: Duration | undefined;
   /** Makes the due times of `every` its multiples since 1970. */
   readonly aligned?: boolean | undefined;
-  /** A single due time: a date, RFC 3339, or milliseconds since 1970. */
-  readonly at?: Date | string | number | undefined;
+  /** A single due time: a `Time`, RFC 3339, or milliseconds since 1970. */
+  readonly at?: Time | string | number | undefined;
   /** Which missed due times fire: none, the latest one (default), or all. */
   readonly catchUp?: ScheduleInfo["catchUp"] | undefined;
   /**

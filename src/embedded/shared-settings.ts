@@ -5,6 +5,7 @@ import { limits } from "../base/limits.ts";
 import { shown } from "../base/shown-value.ts";
 import { durationText } from "../base/time/duration.ts";
 import type { Caller } from "../client/caller.ts";
+import { optionalMs } from "../client/duration.ts";
 import type { ArchiveOptions } from "../node/archive/archive-options.ts";
 import { placeOf } from "../node/archive/archive-place.ts";
 import { maxMemoryOf } from "./node-options.ts";
@@ -30,7 +31,7 @@ export function settingsOf(options: OpenOptions, archive: ArchiveOptions | undef
     diskReserveBytes,
     requestIdsBytes,
     maxMemory,
-    deadAfter,
+    deadAfter: typeof deadAfter === "object" ? optionalMs(deadAfter, "deadAfter") : deadAfter,
     documents: documents?.keep,
     archive: archive && placeOf(archive.store),
     "archive.every": archive && durationText(archive.everyMs ?? limits.archiveEveryMs),

@@ -17,6 +17,12 @@ import { guardMethods } from "../surplus-arguments.ts";
 import { type Clock, type ClockUser, type Timer } from "./clock.ts";
 import { durationExamples, durationSuggestion, readDuration } from "./duration.ts";
 import { SystemClock } from "./system-clock.ts";
+import {
+  epochMsOf,
+  type TemporalDuration,
+  temporalDurationMs,
+  type TemporalTime,
+} from "./temporal.ts";
 import { TrubaError } from "../errors.ts";
 import { shown } from "../shown-value.ts";
 
@@ -31,7 +37,7 @@ interface PendingTimer {
 /** Options of {@link VirtualClock.until}. */
 export interface UntilOptions {
   /** The limit in real time: milliseconds, or a duration such as `"1m"`. Default 20 s. */
-  readonly timeout?: number | string | undefined;
+  readonly timeout?: number | string | TemporalDuration | undefined;
 }
 
 /** After this many idle event loop turns, all pending work is considered finished. */
@@ -61,9 +67,9 @@ export class VirtualClock implements Clock {
   readonly #handlerTimers = new Set<PendingTimer>();
   #isCalledByDatabase = false;
 
-  /** `startMs`: the initial wall time, in milliseconds since 1970. */
-  constructor(startMs = Date.UTC(2026, 0, 1)) {
-    this.#startMs = startMs;
+  /** `start`: the initial wall time, as a `Time` or in milliseconds since 1970. */
+  constructor(start: number | Date | TemporalTime = Date.UTC(2026, 0, 1)) {
+    this.#startMs = epochMsOf(start, "the start of VirtualClock") ?? (start as number);
   }
 
   /**
@@ -86,13 +92,13 @@ export class VirtualClock implements Clock {
    * Runs `task` once, when the clock has advanced by `delayMs`, which is milliseconds or a duration.
    * @example const timer = clock.after(60_000, () => console.log("a minute has passed"));
    */
-  after(delayMs: number | string, task: () => void): Timer {
+  after(delayMs: number | string | TemporalDuration, task: () => void): Timer {
     if (typeof task !== "function")
       throw new TrubaError(
         "BADVALUE",
         `the task of after is ${shown(task)}; it must be a function`,
       );
-    const ms = typeof delayMs === "string" ? exactMs(delayMs, "the delay of after") : delayMs;
+    const ms = typeof delayMs === "number" ? delayMs : exactMs(delayMs, "the delay of after");
     return this.#set(ms, task, ms);
   }
 
@@ -122,7 +128,7 @@ export class VirtualClock implements Clock {
    * BADVALUE for an invalid duration.
    * @example await clock.advance("3d");
    */
-  async advance(duration: number | string): Promise<void> {
+  async advance(duration: number | string | TemporalDuration): Promise<void> {
     const end = this.#elapsedMs + exactMs(duration, "the time to advance");
     this.#eventMs = this.#elapsedMs;
     await this.#untilIdle();
@@ -194,8 +200,8 @@ export class VirtualClock implements Clock {
    * Shifts only the wall time by `ms`, like a system clock change. Nothing runs until `advance`.
    * @example clock.shiftWall(-3_600_000); // the system clock is set back by an hour
    */
-  shiftWall(ms: number): void {
-    this.#shiftMs += ms;
+  shiftWall(ms: number | TemporalDuration): void {
+    this.#shiftMs += temporalDurationMs(ms, "the shift of shiftWall") ?? (ms as number);
     this.#eventMs = this.#elapsedMs;
   }
 
@@ -278,10 +284,10 @@ function untilTimeoutMs(promise: unknown, options: UntilOptions | undefined): nu
 }
 
 /** Unlike other durations, a number is not rounded, because monotonic time is fractional. */
-function exactMs(duration: number | string, name: string): number {
+function exactMs(duration: number | string | TemporalDuration, name: string): number {
   const isText = typeof duration === "string";
-  const ms = isText ? readDuration(duration) : duration;
-  if (ms !== undefined && Number.isFinite(ms) && ms >= 0) return ms;
+  const ms = isText ? readDuration(duration) : (temporalDurationMs(duration, name) ?? duration);
+  if (typeof ms === "number" && Number.isFinite(ms) && ms >= 0) return ms;
   throw new TrubaError(
     "BADVALUE",
     `${name} is ${shown(duration)}; it must be a non-negative number of milliseconds, or a duration such as ${durationExamples}${isText ? durationSuggestion(duration) : ""}`,

@@ -1,9 +1,9 @@
 /** The public API for reading, changing and watching a document. */
 import { TrubaError } from "../../base/errors.ts";
 import { present } from "../../base/present.ts";
-import { isDate } from "../../base/realm.ts";
 import { shown } from "../../base/shown-value.ts";
 import { guardMethods } from "../../base/surplus-arguments.ts";
+import { epochMsOf } from "../../base/time/temporal.ts";
 import { parseJson } from "../../patch/json-text.ts";
 import type {
   Accepted,
@@ -25,6 +25,7 @@ import type { DocumentParts } from "./document-values.ts";
 import { whenReady } from "../values.ts";
 import { jsonText } from "../json-value.ts";
 import { withoutLibraryIds } from "./retried-change.ts";
+import type { Time } from "../duration.ts";
 import { type NamesOf, optionsOf } from "../options.ts";
 
 /**
@@ -44,10 +45,10 @@ export interface PatchOperation {
 export interface DocumentGetOptions {
   /**
    * Reads the document as it was after this number of transactions, or at this time. A time is a
-   * Date, text such as `2026-01-31T12:00:00Z`, or milliseconds since 1970 (12 digits or more).
+   * `Time`, text such as `2026-01-31T12:00:00Z`, or milliseconds since 1970 (12 digits or more).
    * Default: now.
    */
-  readonly at?: number | Date | string | undefined;
+  readonly at?: number | Time | string | undefined;
 }
 
 const getNames: NamesOf<DocumentGetOptions & CallLimits> = { at: true, ...limitNames };
@@ -255,8 +256,10 @@ function conditions({ until = "durable", ifHash, dryRun, requestId }: DocumentCh
 }
 
 /** Formats a position or a time as text that every version of a node understands. */
-function momentText(at: number | Date | string): string {
-  const isTime = isDate(at) && !Number.isNaN(at.getTime());
-  const moment = momentOf(isTime ? at.toISOString() : String(at));
+function momentText(at: number | Time | string): string {
+  const ms = epochMsOf(at, "at") ?? NaN;
+  const moment = momentOf(
+    Number.isNaN(ms) ? String(at as string | number) : new Date(ms).toISOString(),
+  );
   return "position" in moment ? String(moment.position) : new Date(moment.timeMs).toISOString();
 }

@@ -3,6 +3,7 @@ import { TrubaError } from "../../base/errors.ts";
 import { present } from "../../base/present.ts";
 import { shown } from "../../base/shown-value.ts";
 import { readDuration } from "../../base/time/duration.ts";
+import { temporalDurationMs } from "../../base/time/temporal.ts";
 import type { PushFields } from "../../protocol/push-rules.ts";
 import { counterparts, dedupCounterparts } from "../counterparts.ts";
 import { type Duration, durationMs } from "../duration.ts";
@@ -38,8 +39,11 @@ export function dedupRuleFields(rule: DedupRule, id: string | undefined): PushFi
 }
 
 function forMsOf(given: Duration | undefined): number {
-  const ms = typeof given === "string" ? readDuration(given) : given;
-  if (ms !== undefined && ms >= 1) return durationMs(ms, "dedupRule.for");
+  const ms =
+    typeof given === "string"
+      ? readDuration(given)
+      : (temporalDurationMs(given, "dedupRule.for") ?? given);
+  if (typeof ms === "number" && ms >= 1) return durationMs(ms, "dedupRule.for");
   const text = `dedupRule.for is ${shown(given)}; it must be "pending", or a duration of at least 1 ms, such as "10m"`;
   throw new TrubaError("BADVALUE", text);
 }

@@ -7,7 +7,7 @@ import type { TaskState } from "../../protocol/results/queue-results.ts";
 import type { Int64, RequestOf } from "../../protocol/verbs/requests.ts";
 import { type BackoffOptions, backoffGiven } from "../backoff.ts";
 import { type CallLimits, limitNames, writeNames, type WriteOptions } from "../caller.ts";
-import { type Duration, momentMs, optionalDelayMs, optionalMs } from "../duration.ts";
+import { type Duration, momentMs, optionalDelayMs, optionalMs, type Time } from "../duration.ts";
 import { type NamesOf, optionsOf, nameGiven } from "../options.ts";
 import { keepNames } from "./queue-policies.ts";
 import { type DedupRule, dedupRuleFields } from "./dedup-rule.ts";
@@ -51,10 +51,10 @@ export type TaskOptions = {
   /** How long to wait before the task can be delivered. */
   readonly delay?: Duration | undefined;
   /**
-   * A time instead of `delay`: a Date, RFC 3339 text or milliseconds since 1970. A time in the past
+   * Instead of `delay`: a `Time`, RFC 3339 text or milliseconds since 1970. A time in the past
    * is due immediately.
    */
-  readonly at?: Date | string | number | undefined;
+  readonly at?: Time | string | number | undefined;
   /**
    * The task is dropped this long after the push, unless a consumer holds it at that moment. The
    * expiry must be longer than the wait for `delay` or `at`.
@@ -155,8 +155,8 @@ export type TaskChanges = {
   readonly priority?: Int64 | undefined;
   /** Its new delay, from now; 0 ends a delay. */
   readonly delay?: Duration | undefined;
-  /** A time instead of `delay`: a Date, RFC 3339 text or milliseconds since 1970. */
-  readonly at?: Date | string | number | undefined;
+  /** Instead of `delay`: a `Time`, RFC 3339 text or milliseconds since 1970. */
+  readonly at?: Time | string | number | undefined;
 };
 
 export const changeNames: NamesOf<TaskChanges> = {

@@ -1,5 +1,6 @@
 /** The operation that a session handler returns, in the library and over HTTP. */
 import { TrubaError } from "../../base/errors.ts";
+import { temporalTypeOf } from "../../base/realm.ts";
 import { shown } from "../../base/shown-value.ts";
 import { suggestion } from "../../base/suggestion.ts";
 import { delayMsOf, type Duration } from "../duration.ts";
@@ -49,8 +50,9 @@ export function answerOf<In>(given: object): Answer<In> {
   const written = write && { write: { how: write, record: members[write] as In } };
   if (end === undefined) return { ...written };
   const value = members[end];
-  if (end === "delete" ? !value : typeof value !== "string" && typeof value !== "number")
-    throw refused(`has ${end}: ${shown(value)}`);
+  const isTimed =
+    typeof value === "string" || typeof value === "number" || temporalTypeOf(value) !== undefined;
+  if (end === "delete" ? !value : !isTimed) throw refused(`has ${end}: ${shown(value)}`);
   if (end === "delete") return { ...written, end: { how: end } };
   return { ...written, end: { how: end, afterMs: delayMsOf(value as Duration, end) } };
 }

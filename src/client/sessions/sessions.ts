@@ -2,9 +2,9 @@
 import { must } from "../../base/assert.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { present } from "../../base/present.ts";
-import { isDate } from "../../base/realm.ts";
 import { shown } from "../../base/shown-value.ts";
 import { guardMethods } from "../../base/surplus-arguments.ts";
+import { epochMsOf } from "../../base/time/temporal.ts";
 import { nearestTimeMs } from "../../protocol/moment.ts";
 import type {
   KindInfo,
@@ -22,7 +22,7 @@ import {
 } from "../caller.ts";
 import { warnOfIgnoredSettings } from "../definition-hints.ts";
 import type { SessionDefinition } from "../definitions.ts";
-import { type Duration, optionalDelayMs } from "../duration.ts";
+import { type Duration, optionalDelayMs, type Time } from "../duration.ts";
 import type { Running } from "../feed-reader.ts";
 import { handleNames, type HandleOptions, Handling, type SessionHandler } from "./handling.ts";
 import type { SessionKeeper } from "./session-keeper.ts";
@@ -103,7 +103,7 @@ export interface SessionListOptions extends CallLimits {
   /** Only sessions with a `lastError`. */
   readonly failed?: boolean | undefined;
   /** Only sessions opened before this moment. */
-  readonly createdBefore?: Date | undefined;
+  readonly createdBefore?: Time | undefined;
   /**
    * Includes each session's records. A page then ends at 4 MiB, so keep listing until a page is
    * empty.
@@ -385,7 +385,8 @@ export class Sessions<In, Out = In> {
 type ListedSession = ResponseOf<"session.list">["sessions"][number];
 
 function createdBeforeMs(date: unknown): number {
-  if (isDate(date) && date.getTime() >= 0) return nearestTimeMs(date.getTime());
+  const ms = epochMsOf(date, "createdBefore");
+  if (ms !== undefined && ms >= 0) return nearestTimeMs(ms);
   throw new TrubaError(
     "BADVALUE",
     `createdBefore is ${shown(date)}; it must be a Date from 1970 on`,

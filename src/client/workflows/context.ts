@@ -3,7 +3,7 @@ import type { Json } from "../../base/json.ts";
 import type { Int64 } from "../../protocol/verbs/field.ts";
 import type { BackoffOptions } from "../backoff.ts";
 import type { QueueDefinition, RawIn } from "../definitions.ts";
-import type { Duration } from "../duration.ts";
+import type { Duration, Time } from "../duration.ts";
 import type { Group, Synchronous } from "../group.ts";
 import type {
   EventTypes,
@@ -105,8 +105,8 @@ export interface TaskCallOptions<Result> {
   readonly group?: string | undefined;
   /** How long to wait before the task can be delivered. */
   readonly delay?: Duration | undefined;
-  /** A time instead of `delay`: a Date, RFC 3339 text or milliseconds since 1970. */
-  readonly at?: Date | string | number | undefined;
+  /** Instead of `delay`: a `Time`, RFC 3339 text or milliseconds since 1970. */
+  readonly at?: Time | string | number | undefined;
   /**
    * The task is dropped this long after the push, unless a consumer holds it at that moment. The
    * expiry must be longer than the wait for `delay` or `at`.
@@ -132,7 +132,7 @@ export interface UnfinishedTaskOptions<Result> extends TaskCallOptions<Result | 
 /** Options of `ctx.scope`. Inner scopes inherit `grace` and `undoUnfinished`. */
 export interface ScopeOptions {
   /** After this time, or at this date, the scope stops and throws `TimeoutError`. Default: none. */
-  readonly timeout?: Duration | Date | undefined;
+  readonly timeout?: Duration | Time | undefined;
   /** How long a stop waits for a step or task that ignores its signal. Default 30 s. */
   readonly grace?: Duration | undefined;
   /**
@@ -156,7 +156,7 @@ export interface WaitOptions {
    * After this time, or at this date, the wait resolves with `undefined`. A signal that was sent in
    * time is still received, however late the worker runs.
    */
-  readonly timeout: Duration | Date;
+  readonly timeout: Duration | Time;
 }
 
 /** The names of a workflow's signals. */
@@ -235,7 +235,7 @@ export interface WorkflowContext<Types extends WorkflowTypes = WorkflowTypes> {
    * Waits for a duration or until a date, at most ten years. A sleeping run occupies no worker.
    * @example await ctx.sleep("3d");
    */
-  sleep(until: Duration | Date): Promise<void>;
+  sleep(until: Duration | Time): Promise<void>;
   /**
    * Waits for a signal and returns its value. Consumes the oldest one, even if it arrived earlier.
    * @example const { by } = await ctx.waitFor("approved");

@@ -213,6 +213,19 @@ suite("the package", { skip: notBuilt }, () => {
       assert.equal(checked.code, 0, checked.output);
     });
 
+    installed("accepts Temporal's objects, if `lib` has their types", () => {
+      const text = `import { open } from "truba";
+        await using db = await open({ memory: true, timeout: Temporal.Duration.from("PT1M") });
+        await db.queue("default").push("x", { at: Temporal.Now.zonedDateTimeISO() });
+        // @ts-expect-error a plain date has no time zone
+        await db.queue("default").push("x", { at: Temporal.Now.plainDateISO() }).catch(String);
+        console.log((await db.queue("default").pop())?.text());`;
+      const settings = { module: "nodenext", lib: ["esnext"], skipLibCheck: true };
+      const checked = typeCheck(folder, text, settings);
+      assert.equal(checked.code, 0, checked.output);
+      assert.equal(runNode(folder, "usage.ts").output, "x\n");
+    });
+
     installed("infers the types of workflows", () => {
       const paths = { zod: [ofRepository("zod", "index.d.ts")] };
       const checked = typeCheck(folder, typedUsage, { module: "nodenext", paths });

@@ -4,8 +4,8 @@ import { TrubaError } from "../../../../base/errors.ts";
 import { limits } from "../../../../base/limits.ts";
 import { present } from "../../../../base/present.ts";
 import type { Random } from "../../../../base/random.ts";
-import { isDate } from "../../../../base/realm.ts";
 import { shown } from "../../../../base/shown-value.ts";
+import { epochMsOf } from "../../../../base/time/temporal.ts";
 import type { AnyRequest, RequestOf } from "../../../../protocol/verbs/requests.ts";
 import { checkKindName } from "../../../../protocol/text-formats.ts";
 import {
@@ -16,7 +16,7 @@ import {
 import { checkedLabel } from "../../../../protocol/workflow-names.ts";
 import { Backoff } from "../../../backoff.ts";
 import { definitionOf, queue, type QueueDefinition } from "../../../definitions.ts";
-import { delayMsOf, type Duration, optionalMs } from "../../../duration.ts";
+import { delayMsOf, type Duration, optionalMs, type Time } from "../../../duration.ts";
 import type { Group } from "../../../group.ts";
 import { functionGiven, type NamesOf, optionsOf } from "../../../options.ts";
 import { pushFields } from "../../../queues/queue-options.ts";
@@ -236,7 +236,7 @@ export function taskAsk(
   };
 }
 
-export function sleepAsk(until: Duration | Date): Ask {
+export function sleepAsk(until: Duration | Time): Ask {
   const deadline = deadlineOf(until, "the time of sleep");
   return { type: "sleep", name: "sleep", deadline, signals: [], isList: false };
 }
@@ -340,13 +340,13 @@ function retriesOf(
   return { maxAttempts: attempts, backoff: Backoff.of(random, backoff), timeoutMs, failsRun };
 }
 
-export function deadlineOf(until: Duration | Date, name: string): WaitAsk["deadline"] {
-  if (isDate(until)) {
-    const atMs = until.getTime();
+export function deadlineOf(until: Duration | Time, name: string): WaitAsk["deadline"] {
+  const atMs = epochMsOf(until, name);
+  if (atMs !== undefined) {
     if (Number.isNaN(atMs)) throw new TrubaError("BADVALUE", `${name} is an invalid Date`);
     return () => Math.max(0, atMs);
   }
-  const delayMs = delayMsOf(until, name);
+  const delayMs = delayMsOf(until as Duration, name);
   if (delayMs <= limits.delayMaxMs) return (nowMs) => nowMs + delayMs;
   const text = `${name} is ${shown(until)}; the limit is ten years. For a moment, pass a Date`;
   throw new TrubaError("BADVALUE", text);
