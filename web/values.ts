@@ -1,11 +1,10 @@
 /** Payloads, results and records arrive as base64. They may be JSON, other text, or binary. */
-import { toBase64 } from "../src/client/http/base64.ts";
 
 /** How much of each payload and result a list loads. */
 export const previewBytes = 400;
 
 export function base64Of(text: string): string {
-  return toBase64(new TextEncoder().encode(text));
+  return new TextEncoder().encode(text).toBase64();
 }
 
 /**

@@ -2,11 +2,9 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { type } from "arktype";
-import * as fc from "fast-check";
 import * as v from "valibot";
 import { z } from "zod";
 import { TrubaError } from "../../src/base/errors.ts";
-import { fromBase64, toBase64 } from "../../src/client/http/base64.ts";
 import {
   queue,
   type QueueDefinition,
@@ -164,14 +162,4 @@ suite("definitions", () => {
     });
     assert.throws(() => session("s", { spread: "soon" as "1s" }), /spread of session kind "s"/);
   });
-});
-
-test("base64 encoding follows RFC 4648 and round-trips any bytes", async () => {
-  await fc.assert(
-    fc.property(fc.uint8Array({ maxLength: 20_000 }), (bytes) => {
-      assert.equal(toBase64(bytes), Buffer.from(bytes).toString("base64"));
-      assert.deepEqual(fromBase64(toBase64(bytes)), bytes);
-    }),
-    { numRuns: 50 },
-  );
 });

@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import * as fc from "fast-check";
-import { fromBase64 } from "../../src/client/http/base64.ts";
 import type { NodeStatus } from "../../src/protocol/node-status.ts";
 import type { FoundQueues } from "../../src/protocol/overview.ts";
 import { addressOf, href } from "../../web/address.ts";
@@ -33,7 +32,7 @@ suite("the console's URLs and text formatting", () => {
   });
 
   test("decoded text keeps its byte order mark, and binary data is not treated as text", () => {
-    assert.equal(textOf(fromBase64(base64Of("\uFEFFgröße\t🍐\n"))), "\uFEFFgröße\t🍐\n");
+    assert.equal(textOf(Uint8Array.fromBase64(base64Of("\uFEFFgröße\t🍐\n"))), "\uFEFFgröße\t🍐\n");
     assert.equal(textOf(Uint8Array.of(0xff)), undefined);
     assert.equal(textOf(Uint8Array.of(0x61, 0)), undefined);
   });

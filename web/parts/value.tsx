@@ -2,7 +2,6 @@
 import { useMemo, useState } from "preact/hooks";
 import { stateText } from "../../src/protocol/map-texts.ts";
 import { sizeText } from "../../src/base/size.ts";
-import { fromBase64 } from "../../src/client/http/base64.ts";
 import { useNowMs } from "../node-context.ts";
 import { relativeText, timeText } from "../text.ts";
 import { hexOf, indented, textOf } from "../values.ts";
@@ -22,7 +21,7 @@ export function BytesLine({
   wholeBytes?: number | undefined;
 }) {
   const [text, size] = useMemo(() => {
-    const bytes = fromBase64(base64);
+    const bytes = Uint8Array.fromBase64(base64);
     const whole = wholeBytes ?? bytes.length;
     return [textOf(bytes, bytes.length < whole), whole] as const;
   }, [base64, wholeBytes]);
@@ -32,7 +31,7 @@ export function BytesLine({
 
 export function BytesBlock({ label, base64 }: { label: string; base64: string }) {
   const shown = useMemo(() => {
-    const bytes = fromBase64(base64);
+    const bytes = Uint8Array.fromBase64(base64);
     const text = textOf(bytes);
     const note = `${sizeText(bytes.length)}${text === undefined ? ", binary" : ""}`;
     return { text: text ?? hexOf(bytes), note };

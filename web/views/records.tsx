@@ -1,5 +1,4 @@
 /** The list of record keys, and a single record. Edits are conditional on the displayed version. */
-import { fromBase64 } from "../../src/client/http/base64.ts";
 import { type Address, href, queryText, wholeNumberOf } from "../address.ts";
 import { sendForJson } from "../http.ts";
 import { useClock, useStatus } from "../node-context.ts";
@@ -201,7 +200,7 @@ function RecordActions({ name: key, record }: { name: string; record: Answer<"re
 
 /** A text area would change binary values and carriage returns, so those are edited as base64. */
 function valueField(base64: string): Field<string> {
-  const text = textOf(fromBase64(base64));
+  const text = textOf(Uint8Array.fromBase64(base64));
   return text === undefined || text.includes("\r")
     ? { label: "Value in base64", multiline: true, initial: base64, read: (typed) => typed.trim() }
     : { label: "Value", multiline: true, initial: text, read: base64Of };

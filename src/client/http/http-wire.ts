@@ -7,7 +7,6 @@ import { present } from "../../base/present.ts";
 import { isBytes } from "../../base/realm.ts";
 import { responseNames } from "../../protocol/verbs/verbs.ts";
 import { withLibraryAdvice } from "../library-advice.ts";
-import { fromBase64, toBase64 } from "./base64.ts";
 import type { CallOptions, GroupRefusal } from "../../protocol/channel.ts";
 
 /** One HTTP request. */
@@ -43,7 +42,7 @@ export function post(path: string, request: object): HttpExchange {
 function toWire(value: unknown): unknown {
   if (typeof value === "bigint") return value.toString();
   if (typeof value !== "object" || value === null) return value;
-  if (isBytes(value)) return toBase64(value);
+  if (isBytes(value)) return value.toBase64();
   if (Array.isArray(value)) return value.map(toWire);
   return Object.fromEntries(Object.entries(value).map(([name, each]) => [name, toWire(each)]));
 }
@@ -129,7 +128,7 @@ function fieldFrom(name: string, value: unknown): unknown {
 
 function bytesFrom(text: string): Uint8Array {
   try {
-    return fromBase64(text);
+    return Uint8Array.fromBase64(text);
   } catch {
     throw badAnswer("bytes that are not base64");
   }

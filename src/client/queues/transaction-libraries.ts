@@ -7,7 +7,6 @@ import { TrubaError } from "../../base/errors.ts";
 import { isBytes } from "../../base/realm.ts";
 import { shown } from "../../base/shown-value.ts";
 import type { AdaptedTransaction, SqlTransaction } from "../../protocol/insertion.ts";
-import { toBase64 } from "../http/base64.ts";
 
 type Query = SqlTransaction["query"];
 type HasMethods<Name extends string> = Readonly<Record<Name, (...values: never[]) => unknown>>;
@@ -150,5 +149,5 @@ function rootRefused({ root, remedy }: Pick<Library, "root" | "remedy">): TrubaE
 function literalOf(value: unknown): string {
   if (typeof value === "string")
     return `convert_from(${literalOf(new TextEncoder().encode(value))}, 'UTF8')`;
-  return isBytes(value) ? `decode('${toBase64(value)}', 'base64')` : "NULL";
+  return isBytes(value) ? `decode('${value.toBase64()}', 'base64')` : "NULL";
 }

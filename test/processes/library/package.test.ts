@@ -430,6 +430,15 @@ suite("the package", { skip: notBuilt }, () => {
     }
   });
 
+  test("the browser builds use nothing that Safari 18 lacks and Node's types allow", () => {
+    const lacking = /\.getOrInsert|Error\.isError|Math\.sumPrecise|Iterator\.concat/;
+    assert.equal(lacking.exec(readBuilt("dist/truba.browser.js"))?.[0], undefined);
+    const text = `delete globalThis.Temporal;
+      const { queue } = await import("./dist/truba.browser.js");
+      console.log(queue("mails", { lease: "1m" }).name);`;
+    assert.equal(runNode(packageRoot, "--input-type=module", "--eval", text).output, "mails\n");
+  });
+
   test("the SBOM and the licence file list the bundled packages, and only one dependency is bundled", () => {
     const { components } = JSON.parse(readBuilt("dist/sbom.cdx.json"));
     const names: string[] = components.map(({ name }: { name: string }) => name);
