@@ -102,7 +102,11 @@ const withoutUnusedFeatures = {
   },
 };
 
-/** @type {import("esbuild").BuildOptions} */
+/**
+ * For Jest and other loaders without the export condition `module-sync`. Node's own `require` loads
+ * the ES modules, so they must have no top-level `await`.
+ * @type {import("esbuild").BuildOptions}
+ */
 const commonJs = {
   format: "cjs",
   outExtension: { ".js": ".cjs" },

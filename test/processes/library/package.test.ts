@@ -259,7 +259,29 @@ suite("the package", { skip: notBuilt }, () => {
       assert.equal(checked.code, 0, checked.output);
     });
 
-    installed("loads from CommonJS with `require`", () => {
+    installed("`require` and `import` share one copy, with the CommonJS build's names", () => {
+      const compare = `const built = require("./node_modules/truba/dist/" + file);
+        const names = Object.keys(built);
+        console.log(
+          names.length > 0 && names.every((each) => required[each] === imported[each]),
+          String(Object.keys(required).sort()) === String(names.sort()),
+        );`;
+      for (const loads of [
+        "const required = require(name), imported = await import(name);",
+        "const imported = await import(name), required = require(name);",
+        "const loading = import(name), required = require(name), imported = await loading;",
+      ]) {
+        const text = `(async () => {
+          for (const [name, file] of [["truba", "index.cjs"], ["truba/bullmq", "bullmq.cjs"]]) {
+            ${loads} ${compare}
+          }
+        })();`;
+        const { output } = runNode(folder, "--input-type=commonjs", "--eval", text);
+        assert.equal(output, "true true\ntrue true\n", loads);
+      }
+    });
+
+    installed("a loader that cannot `require` an ES module gets the CommonJS build", () => {
       const text = `const { open } = require("truba");
         open({ memory: true }).then(async (db) => {
           console.log((await db.queue("default").push("x")).task);
@@ -292,8 +314,8 @@ suite("the package", { skip: notBuilt }, () => {
       assert.equal(runNode(folder, "--input-type=module", "--eval", text).output, "function\n");
     });
 
-    installed("errors, definitions and named workers work across `import` and `require`", () => {
-      const text = `const other = require("truba");
+    installed("errors, definitions and named workers work across two copies", () => {
+      const text = `const other = require("./node_modules/truba/dist/index.cjs");
         import("truba").then(async (own) => {
           const [db, otherDb] = [await own.open({ memory: true }), await other.open({ memory: true })];
           const old = otherDb.queue(own.queue("default")).work({ name: "one" }, () => {});
