@@ -167,18 +167,12 @@ async function judge(mutant: Mutant, lane: number): Promise<Verdict> {
   if (typeof verdict === "string") return verdict;
 
   const found = verdict.seed ?? verdict.cause;
-  const bundle = await cached(intactBundles, entry, () => bundles.program(entry));
+  const bundle = await intactBundles.getOrInsertComputed(entry, () => bundles.program(entry));
   const key = [entry, ...mode, found].join(" ");
-  const intact = await cached(intactVerdicts, key, () => attempt(bundle, found));
+  const intact = await intactVerdicts.getOrInsertComputed(key, () => attempt(bundle, found));
   if (typeof intact !== "string") return `${key} also fails without the bug: ${intact.cause}`;
   if (found !== known) recordCatch(mutant, found);
   return verdict;
-}
-
-function cached<Value>(cache: Map<string, Value>, key: string, compute: () => Value): Value {
-  const value = cache.get(key) ?? compute();
-  cache.set(key, value);
-  return value;
 }
 
 function recordedCatches(): Record<string, Case> {

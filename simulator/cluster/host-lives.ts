@@ -36,8 +36,7 @@ export class HostLives {
   }
 
   of(host: number): number {
-    const life = this.#lives.get(host) ?? this.#next++;
-    this.#lives.set(host, life);
+    const life = this.#lives.getOrInsertComputed(host, () => this.#next++);
     return life;
   }
 }

@@ -377,8 +377,7 @@ export class Host {
 
   #note({ kind, path, position, length }: Operation): void {
     const { trace } = this.#world;
-    const number = this.#pathNumbers.get(path) ?? this.#pathNumbers.size;
-    this.#pathNumbers.set(path, number);
+    const number = this.#pathNumbers.getOrInsert(path, this.#pathNumbers.size);
     trace.mix("disk", operationNumbers[kind] * 8 + this.number, number, position ?? 0, length ?? 0);
     if (trace.verbose)
       trace.tell("disk", -1, `h${this.number} ${kind} ${path} ${position ?? ""} ${length ?? ""}`);

@@ -116,8 +116,7 @@ export class DatabaseCluster implements ClusterPort, DatabaseWorld {
 
   ranTask({ node, number }: DatabaseHost): void {
     if (node === undefined) return;
-    const seen = this.#seen.get(node) ?? [];
-    this.#seen.set(node, seen);
+    const seen = this.#seen.getOrInsert(node, []);
     for (const replica of node.partitions) {
       const { id, position } = replica;
       // Its log is ahead of its state, so the mark is not that of this position.
@@ -164,8 +163,7 @@ export class DatabaseCluster implements ClusterPort, DatabaseWorld {
     this.trace.mix("host", host, id, position, number);
     const place = `partition ${id} at position ${position}`;
     const key = `${place} ${markOfToken(log.status().token)}`;
-    const known = this.#digests.get(key) ?? digest;
-    this.#digests.set(key, known);
+    const known = this.#digests.getOrInsert(key, digest);
     if (known !== digest)
       this.violate(
         new Violation(id, `P5: ${place} has digest ${digest} on host ${host}; it had ${known}`),

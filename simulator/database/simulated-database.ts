@@ -172,7 +172,7 @@ export class SimulatedDatabase {
     this.writtenBytes += bytes.length;
     if (files.get(key)?.get(offset)?.equals(bytes) === false)
       this.onViolation(`the key ${key} names two different runs`);
-    files.set(key, (files.get(key) ?? new Map<number, Buffer>()).set(offset, Buffer.from(bytes)));
+    files.getOrInsertComputed(key, () => new Map()).set(offset, Buffer.from(bytes));
   }
 
   pieces(log: number): PiecePlace[] {

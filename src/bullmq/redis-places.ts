@@ -19,8 +19,7 @@ export class RedisPlaces {
   check(queue: string, connection: unknown): void {
     const place = placeOf(connection);
     if (place === undefined) return;
-    const known = this.#places.get(queue) ?? place;
-    this.#places.set(queue, known);
+    const known = this.#places.getOrInsert(queue, place);
     if (known !== place)
       throw notSupported(
         `the queue ${queue} in two Redis databases, ${known} and ${place}`,

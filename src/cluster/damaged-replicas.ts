@@ -39,8 +39,7 @@ export class DamagedReplicas {
   #commitsElsewhere(partition: number): boolean {
     const others = new OtherVoters(this.#parts, partition);
     if (!others.haveLeader) return false;
-    const position = this.#awaited.get(partition) ?? others.position;
-    this.#awaited.set(partition, position);
+    const position = this.#awaited.getOrInsert(partition, others.position);
     return others.haveApplied(position);
   }
 

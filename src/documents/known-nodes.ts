@@ -51,8 +51,7 @@ export class KnownAuthors {
     evicted: readonly Source[],
     isLinked: (source: Source) => boolean,
   ): void {
-    const seen = this.#evicted.get(document) ?? new Set();
-    this.#evicted.set(document, seen);
+    const seen = this.#evicted.getOrInsertComputed(document, () => new Set());
     let any = false;
     for (const source of evicted) {
       if (seen.has(source)) continue;

@@ -131,14 +131,10 @@ export class Holdings {
   }
 
   add(owner: Owner, number: number): void {
-    const incarnations = getOrCreate(
-      this.#nodes,
-      owner.node,
-      () => new Map<number, HeldByIncarnation>(),
-    );
-    const incarnation = getOrCreate(incarnations, owner.incarnation, this.#newIncarnation);
+    const incarnations = this.#nodes.getOrInsertComputed(owner.node, newIncarnations);
+    const incarnation = incarnations.getOrInsertComputed(owner.incarnation, this.#newIncarnation);
     incarnation.all.add(number);
-    getOrCreate(incarnation.connections, owner.connection, this.#newNumbers).add(number);
+    incarnation.connections.getOrInsertComputed(owner.connection, this.#newNumbers).add(number);
   }
 
   remove(owner: Owner, number: number): void {
@@ -215,10 +211,6 @@ interface HeldByIncarnation {
   readonly connections: Map<number, NumberSet>;
 }
 
-function getOrCreate<Key, Value>(map: Map<Key, Value>, key: Key, make: () => Value): Value {
-  const known = map.get(key);
-  if (known !== undefined) return known;
-  const made = make();
-  map.set(key, made);
-  return made;
+function newIncarnations(): Map<number, HeldByIncarnation> {
+  return new Map();
 }

@@ -66,11 +66,9 @@ export class ExportedCheckpoint {
     assert(offset >= 0, "an offset must not be negative");
     assert(length >= 0, "a length must not be negative");
     const target = Buffer.allocUnsafe(Math.max(0, Math.min(length, file.bytes - offset)));
-    let handle = this.#handles.get(name);
-    if (handle === undefined) {
-      handle = this.#source.files.openSync(`${this.#source.directory}/${name}`, "read");
-      this.#handles.set(name, handle);
-    }
+    const handle = this.#handles.getOrInsertComputed(name, () =>
+      this.#source.files.openSync(`${this.#source.directory}/${name}`, "read"),
+    );
     return target.subarray(0, await this.#during(handle.read(target, offset)));
   }
 

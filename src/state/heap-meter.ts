@@ -38,6 +38,16 @@ export class CountedMap<Key, Value> extends Map<Key, Value> {
     return this;
   }
 
+  /** The built-in methods would insert without calling `set`. */
+  override getOrInsert(key: Key, value: Value): Value {
+    if (!this.has(key)) this.set(key, value);
+    return this.get(key) as Value;
+  }
+
+  override getOrInsertComputed(key: Key, compute: (key: Key) => Value): Value {
+    return this.get(key) ?? this.getOrInsert(key, compute(key));
+  }
+
   override delete(key: Key): boolean {
     const existed = super.delete(key);
     if (existed) this.heap.bytes -= this.#bytesOf(key);

@@ -114,11 +114,9 @@ export class Pages {
   }
 
   text(path: string): string {
-    const known = this.#texts.get(path);
-    if (known !== undefined) return known;
-    const text = readFileSync(join(this.#root, path), "utf8");
-    this.#texts.set(path, text);
-    return text;
+    return this.#texts.getOrInsertComputed(path, () =>
+      readFileSync(join(this.#root, path), "utf8"),
+    );
   }
 
   /** The anchors that GitHub generates for headings, plus named anchors within tables. */

@@ -186,9 +186,7 @@ function wordsOf(history: readonly PlacedTransaction[]): Map<string, PlacedTrans
     if (place.kind === "record") continue;
     const words = new Set(JSON.stringify(place.operations).match(/(?<=")w-\d+(?=")/g));
     for (const word of words) {
-      const places = found.get(word) ?? [];
-      places.push(place);
-      found.set(word, places);
+      found.getOrInsert(word, []).push(place);
     }
   }
   return found;

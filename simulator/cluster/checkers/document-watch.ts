@@ -173,11 +173,7 @@ export class DocumentWatch {
   }
 
   #compareFinal(host: number, name: string, transaction: PlacedTransaction): void {
-    let finals = this.#finals.get(name);
-    if (finals === undefined) {
-      finals = new Map();
-      this.#finals.set(name, finals);
-    }
+    const finals = this.#finals.getOrInsertComputed(name, () => new Map());
     const text = placeText(transaction);
     const known = finals.get(transaction.position);
     if (known === undefined) finals.set(transaction.position, { text, host });

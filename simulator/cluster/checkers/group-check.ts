@@ -70,9 +70,7 @@ function checkMoments(
 ): void {
   const byKey = new Map<string, number[]>();
   for (const { write, version } of writes) {
-    const versions = byKey.get(write.key) ?? [];
-    versions.push(version);
-    byKey.set(write.key, versions);
+    byKey.getOrInsert(write.key, []).push(version);
   }
   for (const call of calls) {
     const answer = call.answers[0]?.answer;

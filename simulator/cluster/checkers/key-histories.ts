@@ -22,9 +22,7 @@ export function keyHistories(
   for (const call of calls) {
     if (call.way === "local" || call.fate === "refused") continue;
     for (const key of new Set(call.actions.map((action) => action.key))) {
-      const history = histories.get(key) ?? [];
-      history.push(...operationsOf(call, key, effects.of(call)));
-      histories.set(key, history);
+      histories.getOrInsert(key, []).push(...operationsOf(call, key, effects.of(call)));
     }
   }
   return histories;

@@ -48,9 +48,7 @@ export function checkFinal(
     for (const { write, version } of effects.inOrder(partition)) {
       const { key, expires, call } = write;
       const one = { version, expires, call, by: effects.of(call)?.by ?? Infinity };
-      const others = known.get(key);
-      if (others === undefined) known.set(key, [one]);
-      else others.push(one);
+      known.getOrInsert(key, []).push(one);
     }
   }
   for (const call of final) {

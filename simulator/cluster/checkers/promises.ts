@@ -77,8 +77,7 @@ export class Promises {
 
   #voted(partition: number, { from, term }: Message, candidate: ReplicaId): void {
     const key = `${partition} ${from} ${term}`;
-    const known = this.#votes.get(key) ?? candidate;
-    this.#votes.set(key, known);
+    const known = this.#votes.getOrInsert(key, candidate);
     if (known !== candidate)
       throw new Violation(
         partition,

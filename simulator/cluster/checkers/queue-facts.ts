@@ -103,9 +103,7 @@ export class QueueFacts {
       if (step.verb === "queue.purge") this.purged.add(step.request.queue);
       if (step.verb === "queue.revive") this.revived.add(step.request.queue);
       if (step.verb !== "queue.pop") continue;
-      const others = this.pops.get(step.request.queue);
-      if (others === undefined) this.pops.set(step.request.queue, [call]);
-      else others.push(call);
+      this.pops.getOrInsert(step.request.queue, []).push(call);
     }
     for (const { call, index, step } of stepsOf(calls)) {
       if (step.verb === "queue.push") this.#learnTask(call, index, step.request);

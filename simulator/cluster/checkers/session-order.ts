@@ -30,9 +30,7 @@ export function checkStartOrder(facts: SessionFacts): void {
       if (one === undefined) continue;
       // A full partition holds some sessions back: see src/machines/sessions/pacing.ts.
       if (facts.world.times.mayBePaced(one.session.partition, epoch)) continue;
-      const others = byPartition.get(one.session.partition);
-      if (others === undefined) byPartition.set(one.session.partition, [one]);
-      else others.push(one);
+      byPartition.getOrInsert(one.session.partition, []).push(one);
     }
     for (const [partition, given] of byPartition)
       checkTake(

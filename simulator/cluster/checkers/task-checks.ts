@@ -71,7 +71,7 @@ export function eventsByTask(queues: QueueMachine, queue: string): Map<number, Q
     const { events, last, missed } = queues.read("queue.events", { queue, after });
     if (missed > 0) throw new SimulationError(`P1: ${missed} events of ${queue} are missing`);
     if (events.length === 0) return byTask;
-    for (const event of events) byTask.set(event.task, [...(byTask.get(event.task) ?? []), event]);
+    for (const event of events) byTask.getOrInsert(event.task, []).push(event);
     after = last;
   }
 }

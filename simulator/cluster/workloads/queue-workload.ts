@@ -72,11 +72,7 @@ export class QueueWorkload {
   }
 
   #heldBy(client: number): HeldTask[] {
-    const known = this.#heldTasks.get(client);
-    if (known !== undefined) return known;
-    const fresh: HeldTask[] = [];
-    this.#heldTasks.set(client, fresh);
-    return fresh;
+    return this.#heldTasks.getOrInsert(client, []);
   }
 
   #queue(random: Random, home: boolean): QueuePlan {

@@ -69,11 +69,7 @@ export class SessionWorkload {
   }
 
   #heldBy(client: number): SessionHandle[] {
-    const known = this.#heldSessions.get(client);
-    if (known !== undefined) return known;
-    const fresh: SessionHandle[] = [];
-    this.#heldSessions.set(client, fresh);
-    return fresh;
+    return this.#heldSessions.getOrInsert(client, []);
   }
 
   #open(client: number, random: Random): StateRequest {

@@ -215,12 +215,10 @@ export class NodeFileSystem implements FileSystem {
     if (found.frsize !== undefined) return found.frsize;
     const transferBytes = found.bsize;
     if (transferBytes <= blockMaxBytes || this.#platform !== "linux") return transferBytes;
-    let bytes = this.#blockBytes.get(transferBytes);
-    if (bytes === undefined) {
-      bytes = fundamentalBlockBytes(path) ?? transferBytes;
-      this.#blockBytes.set(transferBytes, bytes);
-    }
-    return bytes;
+    return this.#blockBytes.getOrInsertComputed(
+      transferBytes,
+      () => fundamentalBlockBytes(path) ?? transferBytes,
+    );
   }
 
   inodeSync(directory: string): Inode {

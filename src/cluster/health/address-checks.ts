@@ -36,8 +36,11 @@ export class AddressChecks {
   advance(passedMs: number, linked: readonly number[]): void {
     for (const node of this.#checks.keys()) if (!linked.includes(node)) this.#checks.delete(node);
     for (const node of linked) {
-      const check = this.#checks.get(node) ?? { dueInMs: checkAfterMs, failures: 0, why: "" };
-      this.#checks.set(node, check);
+      const check = this.#checks.getOrInsertComputed(node, () => ({
+        dueInMs: checkAfterMs,
+        failures: 0,
+        why: "",
+      }));
       check.dueInMs -= passedMs;
       if (check.dueInMs <= 0) void this.#attempt(node, check);
     }

@@ -42,7 +42,7 @@ export class Health {
     for (const { leads } of reports) for (const partition of leads) this.#behind.delete(partition);
     for (const { node, partitions } of reports.flatMap(({ behind }) => behind))
       for (const partition of partitions)
-        this.#behind.set(partition, (this.#behind.get(partition) ?? new Set<number>()).add(node));
+        this.#behind.getOrInsertComputed(partition, () => new Set()).add(node);
   }
 
   /** Called when a status has arrived, or a link has ended. */

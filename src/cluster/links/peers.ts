@@ -206,8 +206,9 @@ export class Peers {
     for (const node of this.#relayAttempts.keys())
       if (!nodes.has(node)) this.#relayAttempts.delete(node);
     for (const node of nodes) {
-      const attempts = this.#relayAttempts.get(node) ?? firstAttemptAt(nowMs + relayAfterMs);
-      this.#relayAttempts.set(node, attempts);
+      const attempts = this.#relayAttempts.getOrInsertComputed(node, () =>
+        firstAttemptAt(nowMs + relayAfterMs),
+      );
       if (attempts.nextMs > nowMs) continue;
       const own = offers.filter((offer) => offer.node === node);
       const target = must(own[attempts.count % own.length]);

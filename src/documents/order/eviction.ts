@@ -133,12 +133,11 @@ export class Evictions {
   }
 
   #of(source: Source): Eviction {
-    let eviction = this.#evictions.get(source);
-    if (eviction === undefined) {
-      eviction = { asked: [], frozen: new Map(), cut: undefined };
-      this.#evictions.set(source, eviction);
-    }
-    return eviction;
+    return this.#evictions.getOrInsertComputed(source, () => ({
+      asked: [],
+      frozen: new Map(),
+      cut: undefined,
+    }));
   }
 
   #cut({ asked, frozen }: Eviction, count: (source: Source) => number): number | undefined {

@@ -89,12 +89,7 @@ export class Ledger {
   }
 
   log(source: Source): SourceLog {
-    let log = this.#logs.get(source);
-    if (log === undefined) {
-      log = new SourceLog(source);
-      this.#logs.set(source, log);
-    }
-    return log;
+    return this.#logs.getOrInsertComputed(source, newLog);
   }
 
   countOf(source: Source): number {
@@ -395,4 +390,8 @@ export class Ledger {
     if (this.evictions.size > 0 && this.evictions.isGone(source, this.countOf(source))) return;
     this.members.add(source);
   }
+}
+
+function newLog(source: Source): SourceLog {
+  return new SourceLog(source);
 }

@@ -36,10 +36,7 @@ export class SalvagedJournal {
     else if (record.kind === "known") this.known = record.sources;
     else if (record.kind === "files" && record.checkpoint === 0)
       this.transactions.delete(record.document);
-    else if (record.kind === "transaction") {
-      const own = this.transactions.get(record.document) ?? [];
-      own.push(record.transaction);
-      this.transactions.set(record.document, own);
-    }
+    else if (record.kind === "transaction")
+      this.transactions.getOrInsert(record.document, []).push(record.transaction);
   }
 }

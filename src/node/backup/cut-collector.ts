@@ -138,7 +138,7 @@ export class CutCollector {
         const host = this.#hostsOf(id).find((each) => !before.includes(each));
         if (host !== undefined) {
           asked.set(id, [...before, host]);
-          byHost.set(host, [...(byHost.get(host) ?? []), id]);
+          byHost.getOrInsert(host, []).push(id);
           continue;
         }
         const last =

@@ -49,8 +49,7 @@ export class LackingItems {
   }
 
   #note({ group, item }: ValueHolder): void {
-    const known = this.#groups.get(group) ?? { values: 0, items: new Set() };
-    this.#groups.set(group, known);
+    const known = this.#groups.getOrInsertComputed(group, () => ({ values: 0, items: new Set() }));
     known.values++;
     if (known.items.has(item)) return;
     if (known.items.size === 0 || this.#namesCount++ < limits.backupLackingNamesMaxCount)

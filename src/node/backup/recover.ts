@@ -251,7 +251,7 @@ async function mergedDocumentsOf(
 ): Promise<{ documents: ExportedDocument[]; mergedDocuments: number }> {
   const replicas = new Map<string, ExportedDocument[]>();
   for (const replica of survivors.flatMap((survivor) => survivor.documents))
-    replicas.set(replica.name, [...(replicas.get(replica.name) ?? []), replica]);
+    replicas.getOrInsert(replica.name, []).push(replica);
   const documents: ExportedDocument[] = [];
   let mergedDocuments = 0;
   for (const name of [...replicas.keys()].toSorted()) {

@@ -51,8 +51,7 @@ export class RecoveredValues {
       eachValueHolder(state, stack, ({ position, offset }, holder) => {
         if (offsets.get(position)?.includes(offset) !== true) return;
         const { group, item } = holder();
-        const found = groups.get(group) ?? { group, count: 0, items: [] };
-        groups.set(group, found);
+        const found = groups.getOrInsertComputed(group, () => ({ group, count: 0, items: [] }));
         found.count++;
         // Rows come in a random order, but a dry run should show the same items as the recovery.
         found.items.push(item);

@@ -111,7 +111,7 @@ export class SourceDisk {
   }
 
   #giveUp(path: string, sector: number): void {
-    this.#unreadable.set(path, (this.#unreadable.get(path) ?? new Set<number>()).add(sector));
+    this.#unreadable.getOrInsertComputed(path, () => new Set()).add(sector);
     this.#isConfirmed = false;
   }
 }

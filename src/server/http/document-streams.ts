@@ -61,10 +61,6 @@ export class DocumentStreams {
   }
 
   #textOf(event: DocumentEvent): string {
-    const known = this.#texts.get(event);
-    if (known !== undefined) return known;
-    const text = JSON.stringify(event);
-    this.#texts.set(event, text);
-    return text;
+    return this.#texts.getOrInsertComputed(event, JSON.stringify);
   }
 }

@@ -236,7 +236,7 @@ function problemsOf(route: Route): Readonly<Record<string, Response>> {
     const statuses = conditional.has(code) && route.headers !== undefined ? [412] : [status];
     // Deleting or reading a missing resource gives 404, regardless of conditions.
     if (code === "NOTFOUND" && statuses[0] === 412) statuses.push(404);
-    for (const each of statuses) byStatus.set(each, [...(byStatus.get(each) ?? []), code]);
+    for (const each of statuses) byStatus.getOrInsert(each, []).push(code);
   }
   const entries = [...byStatus].map(([status, codes]): [string, Response] => [
     String(status),

@@ -20,8 +20,7 @@ export class Pipelines {
    * Resolves when the connection's earlier requests are answered; `undefined` if there are none.
    */
   turn({ socket }: IncomingMessage, response: ServerResponse): Promise<void> | undefined {
-    const pipeline = this.#pipelines.get(socket) ?? begin(socket);
-    this.#pipelines.set(socket, pipeline);
+    const pipeline = this.#pipelines.getOrInsertComputed(socket, begin);
     const before = pipeline.count === 0 ? undefined : pipeline.last;
     pipeline.count++;
     if (isLong(pipeline)) socket.pause();

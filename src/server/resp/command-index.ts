@@ -14,9 +14,7 @@ export class CommandIndex {
     for (const command of commands) {
       const name = Buffer.from(command.name, "latin1");
       const hash = nameHash(name, 0, name.length);
-      const same = this.#byHash.get(hash);
-      if (same === undefined) this.#byHash.set(hash, [command]);
-      else same.push(command);
+      this.#byHash.getOrInsert(hash, []).push(command);
     }
     assert(
       new Set(commands.map((command) => command.name)).size === commands.length,

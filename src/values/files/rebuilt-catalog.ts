@@ -62,8 +62,7 @@ function indexOf(disk: ValueDirectory, file: ValueFile): FileIndex {
 
 /** Reduces the share to the first gap between other shares that ends at or after `position`. */
 function claim(ranges: Ranges, partition: number, share: FileShare, position: number): void {
-  const taken = ranges.get(partition) ?? [];
-  ranges.set(partition, taken);
+  const taken = ranges.getOrInsert(partition, []);
   for (let at = prefixLength(taken, ({ first }) => first <= position); at <= taken.length; at++) {
     const first = Math.max(share.first, (taken[at - 1]?.last ?? 0) + 1);
     const last = Math.min(share.last, (taken[at]?.first ?? Infinity) - 1);

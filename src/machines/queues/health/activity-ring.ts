@@ -82,11 +82,7 @@ export class ActivityRing {
 
   time(queue: QueueState, what: Timing, ms: number): void {
     this.touch(queue);
-    let samples = this.#samples.get(queue.activityRow);
-    if (samples === undefined) {
-      samples = [new DurationSample(), new DurationSample()];
-      this.#samples.set(queue.activityRow, samples);
-    }
+    const samples = this.#samples.getOrInsertComputed(queue.activityRow, newSamples);
     samples[what].add(Math.min(ms, cellMax));
   }
 
@@ -214,4 +210,8 @@ export class ActivityRing {
 
 function intervalOf(ms: number): number {
   return Math.floor(ms / intervalMs);
+}
+
+function newSamples(): [DurationSample, DurationSample] {
+  return [new DurationSample(), new DurationSample()];
 }

@@ -201,8 +201,9 @@ export class CallGraph {
       }
     else if (event.event === "started" || "type" in event) {
       const key = must(keysIn(event)[0]);
-      const call = this.#byKey.get(key) ?? newCall(key, "type" in event ? event : callOfKey(key));
-      this.#byKey.set(key, call);
+      const call = this.#byKey.getOrInsertComputed(key, () =>
+        newCall(key, "type" in event ? event : callOfKey(key)),
+      );
       this.unreached.delete(key);
       call.places.push(place);
       if (!("type" in event)) return void this.noted.add(key);
@@ -255,7 +256,7 @@ function byLabel(calls: readonly GraphCall[]): Map<string, GraphCall[]> {
   const found = new Map<string, GraphCall[]>();
   for (const call of calls)
     for (const label of [labelOfCall(call), qualifiedLabel(call)])
-      found.set(label, [...(found.get(label) ?? []), call]);
+      found.getOrInsert(label, []).push(call);
   return found;
 }
 

@@ -260,6 +260,6 @@ export class ShownHistory {
   }
 
   #share(owner: Owner, share: PlacedEvent): void {
-    if (this.#shares.get(owner)?.push(share) === undefined) this.#shares.set(owner, [share]);
+    this.#shares.getOrInsert(owner, []).push(share);
   }
 }
