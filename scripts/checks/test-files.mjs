@@ -141,6 +141,6 @@ export const slowUnitFiles = filesOf(`
   server/transcripts simulator/archive simulator/archive-month simulator/cluster simulator/database
   simulator/deaths simulator/documents simulator/handlers simulator/members simulator/mutant-runs
   simulator/outage simulator/workflows simulator/workload state/checkpoint-store-crash stored
-  stored-archive stored-operations values/bundled-values values/cluster values/compaction
+  stored-archive stored-operations stored-paths values/bundled-values values/cluster values/compaction
   values/derived values/histories values/surfaces wal/crash-points wal/retire
 `);

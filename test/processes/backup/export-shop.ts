@@ -36,7 +36,9 @@ export async function fillShop(db: Truba): Promise<void> {
   await stored.store("3000d");
   await carts.start("lost", { tag: "bob" });
   const handling = carts.handle({ onError() {} }, () => {
-    throw new FatalError("gave up");
+    // The real frames would put the paths of this checkout into a stored export.
+    const stack = "FatalError: gave up\n    at handleCart (shop.js:1:1)";
+    throw Object.assign(new FatalError("gave up"), { stack });
   });
   await eventually(async () => (await carts.list({ state: "dead" })).length === 1);
   await handling.stop();
