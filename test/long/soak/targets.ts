@@ -208,9 +208,12 @@ export class Target implements AsyncDisposable {
     const bytesPerSecond = bytesPerSecondOf(this.#plan);
     const assignment: Assignment = { build, scenario, bytesPerSecond, database };
     const program = join(import.meta.dirname, "application.ts");
-    this.#application = new RunningProcess([process.execPath, program, JSON.stringify(assignment)], {
-      environment,
-    });
+    this.#application = new RunningProcess(
+      [process.execPath, program, JSON.stringify(assignment)],
+      {
+        environment,
+      },
+    );
     await this.ask("report");
   }
 }
