@@ -34,6 +34,7 @@ export type {
   DocumentUpdate,
 } from "./documents/document-subscription.ts";
 export type { Duration, Time } from "./duration.ts";
+export type { TemporalDuration, TemporalTime } from "../base/time/temporal.ts";
 export type { Group, Synchronous } from "./group.ts";
 export type {
   GroupQueue,

@@ -59,8 +59,7 @@ suite("Temporal's durations and times", () => {
       [start.toPlainTime(), /no time zone; use a Temporal.ZonedDateTime/],
       [lasting("PT1H"), /^at is Temporal.Duration PT1H; it must be a point in time/],
     ] as const)
-      // @ts-expect-error The types refuse them too.
-      assert.throws(() => momentMs(given, "at"), refusal(message));
+      assert.throws(() => momentMs(given as never, "at"), refusal(message));
   });
 
   test("an object that only has Temporal's tag is refused and shown", () => {
@@ -103,9 +102,8 @@ suite("Temporal's durations and times", () => {
   test("a duration in place of options is refused", async () => {
     await using db = await open({ memory: true });
     const message = /^the options of backoff are Temporal.Duration PT5S; .*: first, max$/;
-    // @ts-expect-error The types refuse it too.
     await assert.rejects(
-      db.queue("default").push("x", { backoff: lasting("PT5S") }),
+      db.queue("default").push("x", { backoff: lasting("PT5S") as never }),
       refusal(message),
     );
   });

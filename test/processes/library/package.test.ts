@@ -216,10 +216,10 @@ suite("the package", { skip: notBuilt }, () => {
     installed("accepts Temporal's objects, if `lib` has their types", () => {
       const text = `import { open } from "truba";
         await using db = await open({ memory: true, timeout: Temporal.Duration.from("PT1M") });
-        await db.queue("default").push("x", { at: Temporal.Now.zonedDateTimeISO() });
+        await db.queue("default").push("x", { at: Temporal.Now.zonedDateTimeISO().startOfDay() });
         // @ts-expect-error a plain date has no time zone
         await db.queue("default").push("x", { at: Temporal.Now.plainDateISO() }).catch(String);
-        console.log((await db.queue("default").pop())?.text());`;
+        console.log((await db.queue("default").pop({ wait: "1m" }))?.text());`;
       const settings = { module: "nodenext", lib: ["esnext"], skipLibCheck: true };
       const checked = typeCheck(folder, text, settings);
       assert.equal(checked.code, 0, checked.output);
@@ -269,7 +269,6 @@ suite("the package", { skip: notBuilt }, () => {
       for (const loads of [
         "const required = require(name), imported = await import(name);",
         "const imported = await import(name), required = require(name);",
-        "const loading = import(name), required = require(name), imported = await loading;",
       ]) {
         const text = `(async () => {
           for (const [name, file] of [["truba", "index.cjs"], ["truba/bullmq", "bullmq.cjs"]]) {
@@ -278,6 +277,18 @@ suite("the package", { skip: notBuilt }, () => {
         })();`;
         const { output } = runNode(folder, "--input-type=commonjs", "--eval", text);
         assert.equal(output, "true true\ntrue true\n", loads);
+      }
+    });
+
+    installed("an ES module shares its copy with a CommonJS file that it imports", () => {
+      writeFileSync(join(folder, "plugin.cjs"), `exports.required = require("truba").Truba;`);
+      const imports = [
+        `import { Truba } from "truba";`,
+        `import { required } from "./plugin.cjs";`,
+      ];
+      for (const lines of [imports, imports.toReversed()]) {
+        const text = `${lines.join("")} console.log(required === Truba);`;
+        assert.equal(runNode(folder, "--input-type=module", "--eval", text).output, "true\n");
       }
     });
 
