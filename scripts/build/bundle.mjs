@@ -6,6 +6,7 @@ import fs from "node:fs";
 import { createRequire } from "node:module";
 import path from "node:path";
 import { listBundledPackages } from "./bundled-packages.mjs";
+import { writeSharedEntries } from "./shared-entries.mjs";
 
 /**
  * Not minified, so that stack traces point at readable code.
@@ -176,6 +177,7 @@ export async function bundle(root) {
       ...options,
     });
   const results = [await run(pages), ...(await Promise.all(builds(installed).map(run)))];
+  writeSharedEntries(root);
   listBundledPackages(
     root,
     results.flatMap(({ metafile }) => Object.keys(metafile?.inputs ?? {})),

@@ -281,15 +281,37 @@ suite("the package", { skip: notBuilt }, () => {
     });
 
     installed("an ES module shares its copy with a CommonJS file that it imports", () => {
-      writeFileSync(join(folder, "plugin.cjs"), `exports.required = require("truba").Truba;`);
+      writeFileSync(join(folder, "plugin.cjs"), `module.exports = require("truba");`);
       const imports = [
         `import { Truba } from "truba";`,
-        `import { required } from "./plugin.cjs";`,
+        `import { Truba as required } from "./plugin.cjs";`,
       ];
       for (const lines of [imports, imports.toReversed()]) {
         const text = `${lines.join("")} console.log(required === Truba);`;
         assert.equal(runNode(folder, "--input-type=module", "--eval", text).output, "true\n");
       }
+    });
+
+    installed("`require` gets the CommonJS build where the ES module cannot be shared", () => {
+      const esbuild = JSON.stringify(ofRepository("esbuild"));
+      const compilingLoader = `const load = require.extensions[".js"];
+        require.extensions[".js"] = (module, file) => {
+          if (!/truba.dist.*[.]js$/.test(file)) return load(module, file);
+          const source = require("fs").readFileSync(file, "utf8");
+          module._compile(require(${esbuild}).transformSync(source, { format: "cjs" }).code, file);
+        };`;
+      for (const first of [compilingLoader, `import("truba");`]) {
+        const text = `${first} const { open, Truba } = require("truba");
+          open({ memory: true }).then((db) => (console.log(db instanceof Truba), db.close()));`;
+        assert.equal(runNode(folder, "--input-type=commonjs", "--eval", text).output, "true\n");
+      }
+    });
+
+    installed("a bundle with `import` and `require` has one copy", async () => {
+      const contents = `import { Truba } from "truba"; console.log(require("truba").Truba === Truba);`;
+      const stdin = { contents, resolveDir: folder };
+      await build({ bundle: true, outfile: join(folder, "both.cjs"), stdin, platform: "node" });
+      assert.equal(runNode(folder, "both.cjs").output, "true\n");
     });
 
     installed("a loader that cannot `require` an ES module gets the CommonJS build", () => {
