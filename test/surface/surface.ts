@@ -63,15 +63,17 @@ function entryPoints(): Name[] {
 
 /** The values and types that the entry points export. */
 function exported(): Name[] {
-  const of = (door: string): Set<string> =>
-    new Set(exportsOf(repository, `src/${door}.ts`).map(({ name }) => name));
-  const [index, browser] = [of("index"), of("browser")];
+  const [index, browser] = [exportedBy("index"), exportedBy("browser")];
   return [
     ...owned("export of index and browser", index.intersection(browser)),
     ...owned("export of index alone", index.difference(browser)),
     ...owned("export of browser alone", browser.difference(index)),
-    ...owned("export of bullmq", of("bullmq")),
+    ...owned("export of bullmq", exportedBy("bullmq")),
   ];
+}
+
+function exportedBy(door: string): Set<string> {
+  return new Set(exportsOf(repository, `src/${door}.ts`).map(({ name }) => name));
 }
 
 /** The options, fields and methods of the exported interfaces and classes. */

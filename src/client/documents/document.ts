@@ -258,8 +258,7 @@ function conditions({ until = "durable", ifHash, dryRun, requestId }: DocumentCh
 /** Formats a position or a time as text that every version of a node understands. */
 function momentText(at: number | Time | string): string {
   const ms = epochMsOf(at, "at") ?? NaN;
-  const moment = momentOf(
-    Number.isNaN(ms) ? String(at as string | number) : new Date(ms).toISOString(),
-  );
+  const given: unknown = Number.isNaN(ms) ? at : new Date(ms).toISOString();
+  const moment = momentOf(String(given));
   return "position" in moment ? String(moment.position) : new Date(moment.timeMs).toISOString();
 }
