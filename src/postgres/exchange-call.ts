@@ -30,7 +30,10 @@ type InboxColumn = [
   last?: number | null,
 ];
 
-/** Which exchange procedure is called. Version 1 has no inbox. */
+/**
+ * Which exchange procedure is called. Version 1 has no inbox, and 2 does not track open
+ * transactions. They serve a role that may not migrate its schema or use the later routines.
+ */
 export type ExchangeVersion = 1 | 2 | 3;
 
 /** The CALL statement for the quoted schema `s`, and its parameters. */

@@ -7,36 +7,24 @@
 import { limits } from "../base/limits.ts";
 import { byIndex, quoted, unsynced, wallMsSql } from "./schema.ts";
 
-/** The parts in which the versions of the procedure differ. */
-const versions = {
-  2: { parameters: "", variables: "", above: "above", results: "", findLowest },
-  3: {
-    parameters: "\n  open_ids xid8[], open_above bigint[],",
-    variables: " snap pg_snapshot; still_open bigint[]; highest bigint;",
-    // Evaluated in each statement, so that a transaction's end and its rows are seen together.
-    above: `(SELECT least(above, min(o.start)) FROM unnest(open_ids, open_above) o(id, start)
-      WHERE pg_visible_in_snapshot(o.id, pg_current_snapshot()))`,
-    results: ", still_open, highest",
-    findLowest: findLowestAndOpen,
-  },
-} as const;
+/** Evaluated in each statement, so that a transaction's end and its rows are seen together. */
+const above = `(SELECT least(above, min(o.start)) FROM unnest(open_ids, open_above) o(id, start)
+      WHERE pg_visible_in_snapshot(o.id, pg_current_snapshot()))`;
 
-type Version = keyof typeof versions;
-
-/** Truba 0.5.0 calls version 2. Version 3 also tracks open transactions: see `InboxRead.open`. */
-export function exchangeProcedure(schema: string, version: Version): string {
+/** The procedure tracks open transactions: see `InboxRead.open`. */
+export function exchangeProcedure(schema: string): string {
   const s = quoted(schema);
-  const { parameters, variables, results } = versions[version];
   return `-- As exchange, with entries in base64, and with the inbox's part unless above is NULL.
-CREATE PROCEDURE ${s}.exchange_${version}(
+CREATE PROCEDURE ${s}.exchange_3(
   node bigint, new_mark bigint, floor_ms bigint, is_barrier boolean, logs int[], seen bigint[],
   seen_marks bigint[], max_bytes int[], counts int[], lengths int[], sent bytea,
-  invalid json, steps json, appending int[], inbox_sent bytea, above bigint, wanted int, retries json,${parameters}
+  invalid json, steps json, appending int[], inbox_sent bytea, above bigint, wanted int, retries json,
+  open_ids xid8[], open_above bigint[],
   INOUT answer json, INOUT fetched text, INOUT inbox_answer json
 ) LANGUAGE plpgsql AS $$
 DECLARE
   step record; r record; a record; at int; batches bytea[]; positions bigint[] := '{}';
-  lowest bigint; listed json; is_quiet boolean := false;${variables}
+  lowest bigint; listed json; is_quiet boolean := false; snap pg_snapshot; still_open bigint[]; highest bigint;
 BEGIN
   IF steps IS NOT NULL OR invalid IS NOT NULL THEN
     -- All locks first, in the order in which exchange takes them.
@@ -60,9 +48,9 @@ ${steps(s)}
   COMMIT;
   PERFORM ${byIndex},
     set_config('lock_timeout', '5s', true), ${unsynced};
-${read(s, version)}
+${read(s)}
   IF is_quiet THEN PERFORM setval('${s}.inbox_quiet', ${wallMsSql}::bigint + ${limits.inboxQuietMs}); END IF;
-  inbox_answer := json_build_array(positions, lowest, listed, is_quiet${results});
+  inbox_answer := json_build_array(positions, lowest, listed, is_quiet, still_open, highest);
 END $$;`;
 }
 
@@ -116,9 +104,9 @@ function steps(s: string): string {
  * deleting. Its lock does not conflict with those of other nodes, because skipping their rows would
  * reorder the pushes. Finding several waiting rows indicates concurrent transactions.
  */
-function read(s: string, version: Version): string {
-  const waiting = `${s}.inbox w WHERE number > ${versions[version].above} AND error IS NULL AND position IS NULL`;
-  return `  ${versions[version].findLowest(waiting)}
+function read(s: string): string {
+  const waiting = `${s}.inbox w WHERE number > ${above} AND error IS NULL AND position IS NULL`;
+  return `  ${findLowestAndOpen(waiting)}
   IF lowest IS NOT NULL OR retries IS NOT NULL THEN
     SELECT json_agg(json_build_array(
         number, id, verb, target, options::text, encode(payload, 'base64'), error IS NOT NULL) ORDER BY number),
@@ -139,10 +127,6 @@ function read(s: string, version: Version): string {
         ) due ORDER BY number LIMIT ${limits.inboxReadMaxCount}
       ) sized WHERE coalesce(before, 0) < ${limits.inboxReadBytes};
   END IF;`;
-}
-
-function findLowest(waiting: string): string {
-  return `SELECT number INTO lowest FROM ${waiting} ORDER BY number LIMIT 1;`;
 }
 
 /**

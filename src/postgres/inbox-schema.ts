@@ -1,7 +1,6 @@
 /**
- * What the migration adds to a schema: the inbox (log/database/inbox.ts), the functions that fill
- * it, and the exchange that empties it. Instances of version 0.4.0 use none of it, and keep
- * working.
+ * The inbox (log/database/inbox.ts), the functions that fill it, and the exchange that empties it,
+ * in the parts that migration.ts adds to a schema.
  *
  * A push only inserts a row. It holds no lock that another push or a node needs.
  */
@@ -19,30 +18,27 @@ import { quoted, wallMsSql } from "./schema.ts";
 /** The NOTIFY payload that announces a push. */
 export const inboxNotification = "inbox";
 
-/** `schema` must have passed `readSchemaName`. */
+/**
+ * `schema` must have passed `readSchemaName`. The empty `exchange_2` marks this part as present:
+ * without it, version 0.8.0 would try to create the table again. Nodes call `exchange_3` instead.
+ */
 export function inboxSql(schema: string): string {
   const s = quoted(schema);
-  return [
-    table(s),
-    add(s, schema),
-    ...pushFunctions(s, plainPush),
-    exchangeProcedure(schema, 2),
-  ].join("\n\n");
+  return `${table(s)}\n\nCREATE PROCEDURE ${s}.exchange_2() LANGUAGE sql AS '';`;
 }
 
-/** What version 0.6.0 adds to the inbox. Replacing `inbox_add` keeps its privileges. */
-export function inboxUpdateSql(schema: string): string {
+/** A schema of version 0.5.0 already has `inbox_add`. Replacing it keeps its privileges. */
+export function inboxRoutinesSql(schema: string): string {
   const s = quoted(schema);
   return [
     add(s, schema),
     `CREATE DOMAIN ${keyedPush.queueType(s)} AS text;`,
-    ...pushFunctions(s, keyedPush),
-    exchangeProcedure(schema, 3),
+    exchangeProcedure(schema),
   ].join("\n\n");
 }
 
-/** What version 0.7.0 adds. It replaces the earlier overloads of `push`, for their limits. */
-export function namedPushSql(schema: string): string {
+/** Replaces the overloads of `push` that an older schema has. `push_level` only marks this part. */
+export function pushSql(schema: string): string {
   const s = quoted(schema);
   return [
     `CREATE DOMAIN ${optionType(s)} AS text;`,
@@ -51,12 +47,12 @@ export function namedPushSql(schema: string): string {
   ].join("\n\n");
 }
 
-export function namedPushGrantsSql({ schema, role }: { schema: string; role: string }): string {
+export function pushGrantsSql({ schema, role }: { schema: string; role: string }): string {
   const signatures = pushSignatures(quoted(schema), namedPush).join(",\n  ");
   return `GRANT EXECUTE ON ROUTINE ${signatures} TO ${quoted(role)};`;
 }
 
-export function inboxUpdateGrantsSql({ schema, role }: { schema: string; role: string }): string {
+export function inboxRoutinesGrantsSql({ schema, role }: { schema: string; role: string }): string {
   const s = quoted(schema);
   return `GRANT EXECUTE ON ROUTINE ${s}.exchange_3,
   ${pushSignatures(s, keyedPush).join(",\n  ")} TO ${quoted(role)};`;

@@ -1,15 +1,16 @@
 /**
  * Creates the schema, or extends a schema of an earlier version. Existing objects keep their
- * signatures and meaning, so instances of the earlier version can still run and start.
+ * signatures and meaning. A schema has every routine that the previous release looks for or grants,
+ * so that release can still run and start on it.
  */
 import { TrubaError, errorText, systemErrorCode } from "../base/errors.ts";
 import {
   inboxGrantsSql,
+  inboxRoutinesGrantsSql,
+  inboxRoutinesSql,
   inboxSql,
-  inboxUpdateGrantsSql,
-  inboxUpdateSql,
-  namedPushGrantsSql,
-  namedPushSql,
+  pushGrantsSql,
+  pushSql,
 } from "./inbox-schema.ts";
 import { type Primary, readFacts } from "./primary.ts";
 import { grantsSql, quoted, schemaFormat, schemaSql } from "./schema.ts";
@@ -30,11 +31,11 @@ const parts: readonly Part[] = [
   {
     routine: "exchange_3",
     replaces: "inbox_add",
-    sql: inboxUpdateSql,
-    grants: inboxUpdateGrantsSql,
+    sql: inboxRoutinesSql,
+    grants: inboxRoutinesGrantsSql,
   },
   { routine: "reclaim", replaces: "append", sql: valueSql, grants: valueGrantsSql },
-  { routine: "push_level", replaces: "push", sql: namedPushSql, grants: namedPushGrantsSql },
+  { routine: "push_level", replaces: "push", sql: pushSql, grants: pushGrantsSql },
 ];
 
 /** A script for a schema owner to run. It works on an empty database and on any schema version. */

@@ -24,8 +24,7 @@ interface Form {
   readonly options: readonly (readonly [name: string, type: string])[];
   /** The options whose type is {@link optionType} instead of `text`. */
   readonly domainOptions?: readonly string[];
-  /** SQL for the cases of the row's verb, and what the form adds to the checks and to its options. */
-  readonly verbs: string;
+  /** SQL that the form adds to the checks, and to the row's options. */
   readonly checks: string;
   readonly fields: string;
 }
@@ -33,7 +32,6 @@ interface Form {
 export const plainPush: Form = {
   queueType: () => "text",
   options: pushOptions,
-  verbs: verbOfLong("dedup"),
   checks: "",
   fields: "",
 };
@@ -46,9 +44,6 @@ export const plainPush: Form = {
 export const keyedPush: Form = {
   queueType: (s) => `${s}.queue_name`,
   options: [...pushOptions, ["key", "text"], ["if_exists", "text"]],
-  verbs: `${plainPush.verbs}
-    ${verbOfLong("key")}
-    WHEN key IS NOT NULL THEN 'queue.pushkey'`,
   checks: `
     ${checkLabel("key", limits.taskKeyMaxBytes)}
     WHEN if_exists NOT IN ('keep', 'replace')
@@ -82,10 +77,6 @@ export const namedPush: Form = {
     ...keepOptions,
   ],
   domainOptions: ["key", "if_exists"],
-  verbs: `WHEN num_nonnulls(name, max_deliveries, backoff, backoff_max) > 0 THEN 'queue.push4'
-    WHEN num_nonnulls(metadata, ${keepOptions.map(([name]) => name).join()}) > 0 THEN 'queue.push4'
-    WHEN ${hasDedupRule} THEN 'queue.push4'
-    ${keyedPush.verbs}`,
   checks: `${keyedPush.checks}
     ${checkInterval("dedup_for", 1)}
     WHEN dedup_until_end AND dedup_for IS NOT NULL THEN 'dedup_for and dedup_until_end are given; use one of them'
@@ -145,7 +136,7 @@ function typedOptions(s: string, { options, domainOptions = [] }: Form): Form["o
 }
 
 /** Checks the fixed limits up front, because a row that exceeds one could never be pushed. */
-function pushBody(s: string, { verbs, checks, fields }: Form): string {
+function pushBody(s: string, { checks, fields }: Form): string {
   const { queueNameMaxBytes, valueMaxBytes, dedupIdMaxBytes, taskGroupMaxBytes } = limits;
   return `DECLARE problem text := CASE
     WHEN queue IS NULL OR length(queue) NOT BETWEEN 1 AND ${queueNameMaxBytes} OR queue ~ '[^!-~]'
@@ -163,19 +154,13 @@ function pushBody(s: string, { verbs, checks, fields }: Form): string {
     ${checkLabel("dedup", dedupIdMaxBytes)}
     ${checkLabel("task_group", taskGroupMaxBytes)}${checks}
   END;
-  verb text := CASE ${verbs}
-    ELSE 'queue.push' END;
 BEGIN
   IF problem IS NOT NULL THEN RAISE invalid_parameter_value USING MESSAGE = problem; END IF;
-  RETURN ${s}.inbox_add(gen_random_uuid()::text, NULL, verb, queue, json_strip_nulls(json_build_object(
+  RETURN ${s}.inbox_add(gen_random_uuid()::text, NULL, 'queue.push4', queue, json_strip_nulls(json_build_object(
     'priority', priority::text, 'delayMs', ${ms("delay")},
     'atMs', ${ms("run_at")}, 'expiryMs', ${ms("expiry")},
     'dedup', dedup, 'group', task_group${fields}))::text, payload);
 END`;
-}
-
-function verbOfLong(name: string): string {
-  return `WHEN length(convert_to(${name}, 'UTF8')) > ${limits.shortKeyMaxBytes} THEN 'queue.push4'`;
 }
 
 function ms(name: string): string {

@@ -2,8 +2,8 @@
  * What the schema needs for values that stay in the log (log/database/stored-values.ts).
  *
  * A log that keeps entries has a row at position -1. Its `mark` is the trim position, and its
- * `stamp` the kept bytes. Running instances of 0.5.0 call `append` too: a new table would need
- * privileges that their role may lack, and a new column a lock that waits for every dump.
+ * `stamp` the kept bytes. Every role calls `append`, which reads that row: another table would need
+ * privileges that a role may lack, and another column a migration that waits for every dump.
  */
 import { keptEntryMinRatio } from "../log/database/stored-values.ts";
 import { sumBytes } from "./exchange-call.ts";
@@ -57,7 +57,7 @@ function trim(s: string): string {
     END IF;`;
 }
 
-/** The procedure keeps its released name, `reclaim`, by which older nodes call it. */
+/** Existing schemas and their grants have this procedure under the name `reclaim`. */
 function compact(s: string): string {
   const inRange = "log = l AND position > above AND position <= reached";
   const live = "unnest(positions, starts, lengths) w(at, start, bytes)";

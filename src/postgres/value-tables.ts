@@ -117,7 +117,7 @@ export class ValueTables implements StoredValues {
     return result;
   }
 
-  /** A limit on connections may allow only the two that earlier versions needed. */
+  /** A limit on connections may allow only the two that a node cannot work without. */
   #onEitherLane<T>(query: (session: PostgresSession) => Promise<T>): Promise<T> {
     if (this.#sharedReads-- > 0) return this.#lanes.side.run(query);
     return this.#lanes.reads.run(query).catch(() => {

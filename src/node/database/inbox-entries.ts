@@ -21,12 +21,12 @@ import { type Operation, OperationWriter } from "../../machines/operation.ts";
 import { batchHeaderBytes, writeBatchHeader } from "../../partition/batch.ts";
 import type { Partition } from "../../partition/partition.ts";
 import { partitionOfSlot, slotOf } from "../../slots/slots.ts";
-import { checkPushLevel, neededLevel, operationOfPush } from "./inbox-row.ts";
+import { operationOfPush } from "./inbox-row.ts";
 
 /** Builds one claim per partition that has rows. An invalid row does not delay the others. */
 export function claimsOf(
   rows: readonly InboxRow[],
-  { partitions, random }: { partitions: readonly Pick<Partition, "level">[]; random: Random },
+  { partitionsCount, random }: { partitionsCount: number; random: Random },
 ): Pick<InboxRequest, "claims" | "invalid"> {
   const byLog = new Map<number, { number: number; id: string; operation: Operation }[]>();
   const invalid: InboxRequest["invalid"][number][] = [];
@@ -34,8 +34,7 @@ export function claimsOf(
     const { number, id } = row;
     try {
       const operation = operationOfPush(row);
-      const log = partitionOfSlot(operation.slot, partitions.length);
-      checkPushLevel(row, must(partitions[log]).level);
+      const log = partitionOfSlot(operation.slot, partitionsCount);
       const pushes = byLog.get(log) ?? [];
       pushes.push({ number, id, operation });
       byLog.set(log, pushes);
@@ -50,18 +49,6 @@ export function claimsOf(
     batch: batchOf(inboxPushOperation(pushes), random.u32()),
   }));
   return { claims, invalid };
-}
-
-/**
- * Whether a new row needs a feature level that this node may be about to apply. Refusing the row
- * would move it behind later pushes, and its retry could then replace a newer task of its key.
- */
-export function awaitsLevel(rows: readonly InboxRow[], partitions: readonly Partition[]): boolean {
-  const lowest = Math.min(...partitions.map(({ level }) => level));
-  if (rows.every((row) => row.wasRefused || neededLevel(row) <= lowest)) return false;
-  return partitions.some(
-    ({ level, position, log }) => level > lowest || position < log.status().committed,
-  );
 }
 
 /** Lets this node's waiters request the rows' tasks in the same round trip that claims the rows. */

@@ -5,13 +5,12 @@ import { type AdaptedTransaction, type Insertion, noInbox } from "../../protocol
 import { partsOf } from "../../protocol/push-parts.ts";
 import type { InboxPush } from "../../log/database/inbox.ts";
 import { inboxAddCall, inboxAddEachCall } from "../../postgres/inbox-schema.ts";
-import { checkPushLevel, inboxPushOf } from "./inbox-row.ts";
+import { inboxPushOf } from "./inbox-row.ts";
 
 /** The client's information about its cluster. */
 interface InboxAddress {
   readonly schema?: string | undefined;
   readonly clusterId?: string;
-  readonly level?: number;
 }
 
 /**
@@ -38,12 +37,11 @@ const invalidCast = "22P02";
  * loop recognizes them.
  */
 export async function insertIntoInbox(
-  { schema, clusterId, level = 1 }: InboxAddress,
+  { schema, clusterId }: InboxAddress,
   { tx, rows, onAutocommit }: Insertion,
 ): Promise<void> {
   if (schema === undefined) throw noInbox();
   const pushes = rows.map(({ asked, id }) => inboxPushOf(asked, id));
-  for (const push of pushes) checkPushLevel(push, level);
   try {
     for (const part of partsOf(pushes)) {
       const isOpen = await run(tx, ...statementOf(part, { schema, clusterId }));

@@ -10,7 +10,7 @@
  * rows, and the claims of dead nodes.
  */
 import { must } from "../../base/assert.ts";
-import { supports } from "../../base/feature-level.ts";
+import { minLevel } from "../../base/feature-level.ts";
 import type { Clock, Timer } from "../../base/time/clock.ts";
 import { limits } from "../../base/limits.ts";
 import type { Logger } from "../../base/logger.ts";
@@ -28,7 +28,7 @@ import type {
 import type { Partition } from "../../partition/partition.ts";
 import { InboxBarriers } from "./inbox-barriers.ts";
 import { InboxCursor } from "./inbox-cursor.ts";
-import { announce, awaitsLevel, claimsOf, settlementOf } from "./inbox-entries.ts";
+import { announce, claimsOf, settlementOf } from "./inbox-entries.ts";
 import { InboxRetries } from "./inbox-retries.ts";
 
 interface InboxReaderParts {
@@ -121,8 +121,9 @@ export class InboxReader {
     const partitions = this.#parts.partitions();
     const rows = this.#rows;
     this.#rows = [];
-    // A state that is being replaced may not match the cursor that the database will check.
-    if (!partitions.every(({ mayPropose, level }) => mayPropose && supports(level, "inbox"))) {
+    // A state that is being replaced may not match the cursor that the database will check. Claims
+    // bypass admission, so they must also wait here until older data has been raised to `minLevel`.
+    if (!partitions.every(({ mayPropose, level }) => mayPropose && level >= minLevel)) {
       this.#claimed = [];
       return undefined;
     }
@@ -130,9 +131,8 @@ export class InboxReader {
     // Rows stay in the database while memory is full or this node lags in applying entries.
     const admits =
       this.#claimed.length <= partitions.length &&
-      partitions.every((partition) => partition.admission.admit() === undefined) &&
-      !awaitsLevel(rows, partitions);
-    const claims = claimsOf(admits ? rows : [], { partitions, random });
+      partitions.every((partition) => partition.admission.admit() === undefined);
+    const claims = claimsOf(admits ? rows : [], { partitionsCount: partitions.length, random });
     this.#barriers.asked();
     return { settlements, ...claims, read: this.#read(admits) };
   }

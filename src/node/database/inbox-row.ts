@@ -3,45 +3,47 @@
  * same format (postgres/inbox-schema.ts).
  *
  *     verb             target          payload
- *     queue.push       QUEUE           the task's payload
- *     queue.pushkey    QUEUE           the same, for a task with a key
- *     queue.pushmany   QUEUE           for each task: u32 bytes (little-endian), then the bytes
- *     queue.push4      QUEUE           as queue.push, with any option of feature level 4
- *     queue.pushmany4  QUEUE           as queue.pushmany, likewise
+ *     queue.push4      QUEUE           the task's payload
+ *     queue.pushmany4  QUEUE           for each task: u32 bytes (little-endian), then the bytes
  *     session.new      session KIND    the first record, if any
- *     workflow.start   workflow NAME   the input as JSON, if any
- *     workflow.timed   workflow NAME   the same, for a run with a delay, timeout or group
+ *     workflow.timed   workflow NAME   the input as JSON, if any
  *
  * The options are the other fields of the request, as JSON. The 64-bit priority is a string.
- * Version 0.5.0 would ignore newer options, but refuses a row whose verb it does not know.
+ * A node ignores an option that it does not know, but refuses an unknown verb. So a row with an
+ * option that the previous release lacks needs a new verb.
  */
 import { asBuffer } from "../../base/bytes.ts";
 import { TrubaError, errorText } from "../../base/errors.ts";
-import { featureLevels } from "../../base/feature-level.ts";
-import { limits } from "../../base/limits.ts";
 import { shown } from "../../base/shown-value.ts";
 import type { InboxPush } from "../../log/database/inbox.ts";
 import type { Operation } from "../../machines/operation.ts";
 import { detached } from "../../machines/owner.ts";
-import { isTimed } from "../../machines/workflows/workflow-bodies.ts";
-import { type PushFields, hasDedupRule, hasProfile, isLongKey } from "../../protocol/push-rules.ts";
 import { checked } from "../../protocol/verbs/request-check.ts";
 import type { AnyRequest, RequestOf } from "../../protocol/verbs/requests.ts";
 import { operationOf } from "../requests/request-operation.ts";
 
-const keyedVerb = "queue.pushkey";
-const timedVerb = "workflow.timed";
-const level4Verbs = { "queue.push": "queue.push4", "queue.pushmany": "queue.pushmany4" } as const;
-const level4Options = {
-  name: `a task's name, metadata, maxDeliveries, backoff or keep rules, a dedup rule, or a key or dedup id of more than ${limits.shortKeyMaxBytes} bytes,`,
-  level: featureLevels.taskProfiles,
-};
-/** The options that need a newer verb. */
-const newerOptions = new Map<string, { name: string; level: number }>([
-  [keyedVerb, { name: "key", level: featureLevels.taskKeys }],
-  [timedVerb, { name: "a run's delay, timeout or group", level: featureLevels.timedRuns }],
-  ...Object.values(level4Verbs).map((verb) => [verb, level4Options] as const),
+/** The verb that a row gets for each request. Version 0.8.0 accepts every option only with these. */
+const rowVerbs = {
+  "queue.push": "queue.push4",
+  "queue.pushmany": "queue.pushmany4",
+  "session.new": "session.new",
+  "workflow.start": "workflow.timed",
+} as const;
+
+type RequestVerb = keyof typeof rowVerbs;
+
+/** The request of each verb that any release has stored in an inbox or a backup. */
+const requestVerbs = new Map<string, RequestVerb>([
+  ["queue.push", "queue.push"],
+  ["queue.pushkey", "queue.push"],
+  ["queue.push4", "queue.push"],
+  ["queue.pushmany", "queue.pushmany"],
+  ["queue.pushmany4", "queue.pushmany"],
+  ["session.new", "session.new"],
+  ["workflow.start", "workflow.start"],
+  ["workflow.timed", "workflow.start"],
 ]);
+
 const lengthBytes = 4;
 /** Retries are grouped by target, so prefixes keep kinds and workflows distinct from queues. */
 const kindPrefix = "session ";
@@ -50,9 +52,9 @@ const workflowPrefix = "workflow ";
 /** Throws TrubaError for a bad request, as the same request without a transaction would. */
 export function inboxPushOf(asked: AnyRequest, id: string): InboxPush {
   operationFor(asked, id);
-  const row = (target: string, options: object, payload: Uint8Array | undefined): InboxPush => ({
+  const row = (verb: RequestVerb, target: string, options: object, payload?: Uint8Array) => ({
     id,
-    verb: asked.verb,
+    verb: rowVerbs[verb],
     target,
     options: JSON.stringify(options, (name, value: unknown) =>
       name === "priority" ? String(value) : value,
@@ -61,27 +63,20 @@ export function inboxPushOf(asked: AnyRequest, id: string): InboxPush {
   });
   if (asked.verb === "queue.push") {
     const { queue, payload, ...options } = asked.request;
-    const push = row(queue, options, payload);
-    if (needsLevel4(options)) return { ...push, verb: level4Verbs[asked.verb] };
-    return options.key === undefined ? push : { ...push, verb: keyedVerb };
+    return row(asked.verb, queue, options, payload);
   }
   if (asked.verb === "queue.pushmany") {
     const { queue, payloads, ...options } = asked.request;
-    const push = row(queue, options, joined(payloads));
-    return needsLevel4(options) ? { ...push, verb: level4Verbs[asked.verb] } : push;
+    return row(asked.verb, queue, options, joined(payloads));
   }
   if (asked.verb === "workflow.start") {
     const { workflow, input, ...options } = asked.request;
-    const start = row(
-      workflowPrefix + workflow,
-      options,
-      input === undefined ? input : Buffer.from(input),
-    );
-    return isTimed(options) || options.group !== undefined ? { ...start, verb: timedVerb } : start;
+    const payload = input === undefined ? input : Buffer.from(input);
+    return row(asked.verb, workflowPrefix + workflow, options, payload);
   }
   if (asked.verb !== "session.new") throw unknownVerb(asked.verb);
   const { kind, data, ...options } = asked.request;
-  return row(kindPrefix + kind, options, data);
+  return row(asked.verb, kindPrefix + kind, options, data);
 }
 
 /**
@@ -105,25 +100,14 @@ export function replacedName({ options }: Pick<InboxPush, "options">): string | 
   return dedupReplace === true ? `dedup id ${JSON.stringify(dedup)}` : undefined;
 }
 
-export function neededLevel({ verb }: InboxPush): number {
-  return newerOptions.get(verb)?.level ?? featureLevels.inbox;
-}
-
-/** Throws TrubaError NOTSUPPORTED if the push may not enter a log at this feature level. */
-export function checkPushLevel(push: InboxPush, level: number): void {
-  const feature = newerOptions.get(push.verb)?.name ?? "tx";
-  const needed = neededLevel(push);
-  if (level >= needed) return;
-  const text = `${feature} needs feature level ${needed}, but the cluster is at level ${level}; upgrade all instances, then run "truba upgrade finish"`;
-  throw new TrubaError("NOTSUPPORTED", text);
-}
-
 /** A default tag comes from the id, so that every node picks the same partition. */
 function operationFor(asked: AnyRequest, id: string): Operation {
   return operationOf(asked, { owner: detached, tag: id.slice(0, 8) });
 }
 
-function requestOf({ verb, target, options, payload }: InboxPush): AnyRequest {
+function requestOf({ verb: stored, target, options, payload }: InboxPush): AnyRequest {
+  const verb = requestVerbs.get(stored);
+  if (verb === undefined) throw unknownVerb(stored);
   const given: object = JSON.parse(options, (name, value: unknown) =>
     name === "priority" ? BigInt(String(value)) : value,
   ) as object;
@@ -131,35 +115,15 @@ function requestOf({ verb, target, options, payload }: InboxPush): AnyRequest {
     const kind = target.replace(kindPrefix, "");
     return { verb, request: { afterMs: 0, ...given, kind, ...(payload && { data: payload }) } };
   }
-  if (verb === "workflow.start" || verb === timedVerb) {
-    if (verb !== timedVerb && (isTimed(given) || "group" in given))
-      throw new Error(`a delay, timeout or group needs the verb ${timedVerb}`);
+  if (verb === "workflow.start") {
     const workflow = target.replace(workflowPrefix, "");
-    return {
-      verb: "workflow.start",
-      request: { ...given, workflow, ...(payload && { input: payload.toString() }) },
-    };
+    return { verb, request: { ...given, workflow, ...(payload && { input: payload.toString() }) } };
   }
-  const plain = verb.startsWith("queue.pushmany") ? "queue.pushmany" : "queue.push";
-  const newest = level4Verbs[plain];
-  if (verb !== plain && verb !== keyedVerb && verb !== newest) throw unknownVerb(verb);
   if (payload === undefined) throw new Error("it has no payload");
-  if ("key" in given && verb === plain) throw new Error(`a key needs the verb ${keyedVerb}`);
-  const asked = checked<Extract<AnyRequest, { verb: typeof plain }>>(
-    plain === "queue.push"
-      ? { verb: plain, request: { ...given, queue: target, payload } }
-      : { verb: plain, request: { ...given, queue: target, payloads: split(payload) } },
-  );
-  if (verb === newest || !needsLevel4(asked.request)) return asked;
-  throw new Error(`${level4Options.name} needs the verb ${newest}`);
-}
-
-function needsLevel4(options: PushFields): boolean {
-  return (
-    hasProfile(options) ||
-    hasDedupRule(options) ||
-    isLongKey(options.key) ||
-    isLongKey(options.dedup)
+  return checked<Extract<AnyRequest, { verb: typeof verb }>>(
+    verb === "queue.push"
+      ? { verb, request: { ...given, queue: target, payload } }
+      : { verb, request: { ...given, queue: target, payloads: split(payload) } },
   );
 }
 
@@ -186,6 +150,6 @@ function split(all: Buffer): Buffer[] {
 }
 
 function unknownVerb(verb: string): TrubaError {
-  const text = `verb is ${shown(verb)}; the inbox accepts queue.push, queue.pushkey, queue.pushmany, queue.push4, queue.pushmany4, session.new, workflow.start and workflow.timed`;
+  const text = `verb is ${shown(verb)}; the inbox accepts ${[...requestVerbs.keys()].join(", ")}`;
   return new TrubaError("NOTSUPPORTED", text);
 }

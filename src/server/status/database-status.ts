@@ -2,13 +2,11 @@
  * The status of a log in PostgreSQL: its connection, its inbox (log/database/inbox.ts), and
  * warnings.
  */
-import { supports } from "../../base/feature-level.ts";
 import { limits } from "../../base/limits.ts";
 import { present } from "../../base/present.ts";
 import { escaped, shown } from "../../base/shown-value.ts";
 import type { ClusterView } from "../../cluster/cluster-view.ts";
 import type { Node } from "../../node/node.ts";
-import { upgradeNotice } from "../../node/upgrade.ts";
 import { ownerRemedy } from "../../postgres/schema.ts";
 import type { DatabaseStatus, InboxStatus } from "../../protocol/node-status.ts";
 
@@ -64,11 +62,8 @@ function refusalWarning({ cluster }: Node): string | undefined {
 }
 
 function delayWarning(node: Node): string | undefined {
-  const { database, level } = node.cluster;
-  const { waiting = 0, oldestWaitingMs = 0 } = database?.inbox ?? {};
-  // At feature level 1 no rows are moved to the log, so warn regardless of their age.
-  if (waiting === 0 || (supports(level, "inbox") && oldestWaitingMs < limits.inboxLateMs))
-    return undefined;
+  const { waiting = 0, oldestWaitingMs = 0 } = node.cluster.database?.inbox ?? {};
+  if (waiting === 0 || oldestWaitingMs < limits.inboxLateMs) return undefined;
   const text = `the inbox has ${pushes(waiting, "waiting")}, the oldest for ${Math.floor(oldestWaitingMs / 1_000)} s`;
   const reason = delayReason(node);
   return reason === undefined ? text : `${text}, because ${reason}`;
@@ -76,7 +71,6 @@ function delayWarning(node: Node): string | undefined {
 
 function delayReason(node: Node): string | undefined {
   if (node.cluster.database?.trouble !== undefined) return "the database is unavailable";
-  if (!supports(node.cluster.level, "inbox")) return upgradeNotice(node);
   if (node.memory.refuses) return "memory is full; remove data, or raise max-memory";
   return node.condition === "diskfull" ? "the disk of this node is full" : undefined;
 }

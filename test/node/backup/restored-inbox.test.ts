@@ -13,7 +13,6 @@ import { recordKinds } from "../../../src/node/backup/backup-format.ts";
 import { encodePage } from "../../../src/node/backup/inbox-pages.ts";
 import { restoreBackup } from "../../../src/node/backup/restore.ts";
 import { refusedPushesName } from "../../../src/node/backup/restored-inbox.ts";
-import type { NodeSetup } from "../../support/node-builder.ts";
 import { RequestsWorld, payloadsOf } from "../requests/requests-world.ts";
 import { bytesOf, environmentOf, forged, restored } from "./backup-world.ts";
 import { keys, membersOf, restoredCluster } from "./spread-world.ts";
@@ -29,12 +28,17 @@ function row(target: string, payload: string, options: object = {}): InboxPush {
 }
 
 /** Returns a backup of two partitions with the queues {@link keys}. Each list of rows is a page. */
-async function backupWith(pages: readonly InboxPush[][], setup: NodeSetup = {}): Promise<Buffer> {
-  await using world = await RequestsWorld.open({ partitions: 2, ...setup });
+async function backupWith(pages: readonly InboxPush[][]): Promise<Buffer> {
+  await using world = await RequestsWorld.open({ partitions: 2 });
   for (const queue of keys) await world.call("queue.create", { queue });
   await world.call("queue.create", { queue: "small", maxSize: 1 });
   const inbox = pages.map((rows) => ({ kind: recordKinds.inbox, body: encodePage(rows) }));
   return forged(await bytesOf(world.node.backups.stream()), (all) => all.splice(1, 0, ...inbox));
+}
+
+function storedBackup(): Buffer {
+  const path = join(import.meta.dirname, "../../stored/0.5.0-backup/inbox.br");
+  return brotliDecompressSync(readFileSync(path));
 }
 
 async function textsOf(world: RequestsWorld, queue: string): Promise<string[]> {
@@ -96,18 +100,10 @@ suite("restoring inbox rows into Truba's own log", () => {
     assert.deepEqual(full, { ...row("small", ""), error: full?.error, payload: btoa("second") });
   });
 
-  test("a restore pushes the inbox rows of a backup at feature level 1", async () => {
-    const rows = [row("small", "grouped", { group: "g" })];
-    await using world = await restored(await backupWith([rows], { maxLevel: 1 }), { maxLevel: 1 });
-    assert.deepEqual(await textsOf(world, "small"), ["grouped"]);
-  });
-
-  test("a restored inbox row starts its workflow run, unless the backup is at feature level 1", async () => {
+  test("a restored inbox row starts its workflow run", async () => {
     const rows = [{ ...row("workflow w", "7", { id: "a", create: true }), verb: "workflow.start" }];
     await using world = await restored(await backupWith([rows]), { partitions: 4 });
     assert.equal((await world.call("workflow.get", { workflow: "w", id: "a" })).input, "7");
-    await using old = await restored(await backupWith([rows], { maxLevel: 1 }), { maxLevel: 1 });
-    assert.deepEqual(codesIn(old.files), ["NOTSUPPORTED"]);
   });
 
   test("a restored push is stamped with the backup's time, not the partition's last write time", async () => {
@@ -134,11 +130,17 @@ suite("restoring inbox rows into Truba's own log", () => {
   });
 
   test("restores the stored 0.5.0 backup, with an inbox row of each verb and a rejected one", async () => {
-    const path = join(import.meta.dirname, "../../stored/0.5.0-backup/inbox.br");
-    await using world = await restored(brotliDecompressSync(readFileSync(path)));
+    await using world = await restored(storedBackup());
     assert.deepEqual(await textsOf(world, "jobs"), ["in the log", "one", "two", "three", "sql"]);
     const sessions = world.node.partitions.map(({ stack }) => stack.sessions.totals.stored);
     assert.deepEqual(sessions, [1]);
     assert.deepEqual(codesIn(world.files), ["NOQUEUE"]);
+  });
+
+  test("a row that the level of its backup cannot hold is rejected", async () => {
+    const keyed = { ...row("jobs", "keyed", { key: "k" }), verb: "queue.pushkey" };
+    const page = { kind: recordKinds.inbox, body: encodePage([keyed]) };
+    await using world = await restored(forged(storedBackup(), (all) => all.splice(1, 0, page)));
+    assert.deepEqual(codesIn(world.files), ["NOQUEUE", "NOTSUPPORTED"]);
   });
 });

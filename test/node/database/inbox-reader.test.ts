@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { SimulatedClock } from "../../../simulator/simulated-clock.ts";
 import { SimulatedInbox } from "../../../simulator/database/simulated-inbox.ts";
+import { minLevel } from "../../../src/base/feature-level.ts";
 import { delay } from "../../../src/base/time/clock.ts";
 import { limits } from "../../../src/base/limits.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
@@ -20,7 +21,7 @@ async function started({ isOldest = true, notifies = true } = {}) {
   const partition = {
     id: 0,
     position: 0,
-    level: 2,
+    level: minLevel,
     mayPropose: true,
     admission: { admit: () => undefined },
     waiters: { expect() {} },
@@ -269,36 +270,16 @@ suite("the inbox reader", () => {
     assert.equal(it.rowsCount(), 0);
   });
 
-  const keyed = {
-    id: "keyed",
-    verb: "queue.pushkey",
-    target: "jobs",
-    options: '{"key":"k"}',
-    payload: Buffer.of(1),
-  };
-
-  test("a row keeps its position while the node has yet to apply the feature level it needs", async () => {
+  test("rows wait until older data has been raised to the level at which a node serves", async () => {
     const it = await started();
-    // The log holds the entry that finishes the upgrade.
-    Object.assign(it.world, { end: 1, applies: false });
-    it.table.insert([keyed])();
-    it.insert()();
-    await it.pass(100);
+    it.partition.level = minLevel - 1;
+    it.insert(2)();
+    await it.pass(3_000);
     assert.deepEqual(pluck(it.table.content.rows, "error"), [undefined, undefined]);
-    assert.equal(it.world.end, 1, "the later row has not overtaken it");
-    Object.assign(it.partition, { position: 1, level: 3 });
-    it.world.applies = true;
-    await it.pass(2 * limits.inboxStalledMs);
-    assert.deepEqual([it.world.end, it.rowsCount()], [2, 0]);
-  });
-
-  test("a row above the cluster's feature level is refused, and does not delay later rows", async () => {
-    const it = await started();
-    it.table.insert([keyed])();
-    it.insert()();
-    await it.pass(100);
-    assert.equal(it.rowsCount(), 1);
-    assert.match(it.table.content.rows[0]?.error ?? "", /^NOTSUPPORTED key needs feature level 3/);
+    assert.equal(it.world.end, 0);
+    it.partition.level = minLevel;
+    await it.pass(2_000);
+    assert.deepEqual([it.world.end, it.rowsCount()], [1, 0]);
   });
 
   test("inbox summaries back off when they are slow, but not after a single slow one", async () => {

@@ -62,8 +62,6 @@ const malformed: readonly (readonly [Partial<InboxPush>, RegExp])[] = [
   [{ options: '{"priority":"high"}' }, /^BADVALUE the row is malformed/],
   [{ options: '{"delayMs":"soon"}' }, /^BADVALUE .*delayMs/],
   [{ options: '{"dedup":7}' }, /^BADVALUE /],
-  [{ options: '{"key":"k"}' }, /^BADVALUE .*a key needs the verb queue.pushkey/],
-  [{ verb: "queue.pushkey", options: '{"key":"k"}' }, /^NOTSUPPORTED key needs feature level 3/],
   [{ verb: "queue.pushmany", payload: Buffer.of(9, 0, 0, 0, 1) }, /^BADVALUE .*cut short/],
   [{ verb: "queue.pushmany", payload: Buffer.of(1) }, /^BADVALUE the row is malformed/],
   [{ verb: "workflow.start", target: "workflow w" }, /^BADJSON input is not JSON/],
@@ -73,7 +71,7 @@ const malformed: readonly (readonly [Partial<InboxPush>, RegExp])[] = [
 function claimed(pushes: readonly InboxPush[]) {
   const rows = pushes.map((push, index) => ({ ...push, number: index + 1, wasRefused: false }));
   return claimsOf(rows, {
-    partitions: [{ level: 2 }],
+    partitionsCount: 1,
     random: new SeededRandom(1),
   });
 }
@@ -88,6 +86,20 @@ suite("inbox rows", () => {
     await fc.assert(fc.property(requests, sameOperation), {
       numRuns: byRound({ short: 50, long: 300 }),
     });
+  });
+
+  test("rows with the verbs of earlier releases encode to the same operations", () => {
+    const payload = Buffer.of(1);
+    const stored: readonly (readonly [string, AnyRequest])[] = [
+      ["queue.push", { verb: "queue.push", request: { queue: "q", payload } }],
+      ["queue.pushkey", { verb: "queue.push", request: { queue: "q", payload, key: "k" } }],
+      ["queue.pushmany", { verb: "queue.pushmany", request: { queue: "q", payloads: [payload] } }],
+      ["workflow.start", { verb: "workflow.start", request: { workflow: "w", input: "1" } }],
+    ];
+    for (const [verb, asked] of stored) {
+      const row = inboxPushOf(asked, id);
+      assert.equal(encoded(operationOfPush({ ...row, verb })), encoded(operationOfPush(row)));
+    }
   });
 
   test("a malformed inbox row is rejected with a reason, and the other rows are claimed", () => {

@@ -10,7 +10,6 @@ import { SystemClock } from "../../../src/base/time/system-clock.ts";
 import { queue } from "../../../src/index.ts";
 import { BackupReader } from "../../../src/node/backup/backup-reader.ts";
 import { restoreBackup } from "../../../src/node/backup/restore.ts";
-import { finishUpgrade } from "../../../src/node/upgrade.ts";
 import { readPostgresAddress } from "../../../src/postgres/address.ts";
 import { PostgresImport } from "../../../src/postgres/postgres-import.ts";
 import { bytesOf, environmentOf, restored } from "../../node/backup/backup-world.ts";
@@ -179,21 +178,21 @@ describe("backups of an inbox", { skip: noPostgres, concurrency: 4 }, () => {
 
   test("a restore into PostgreSQL brings back all pages of rows, in order and unclaimed", async () => {
     const [log, target] = [freshLog(server), freshLog(server)];
-    await using it = await instance(log, { maxLevel: 1 });
+    await using it = await instance(log);
     const count = limits.backupInboxPageMaxCount + 10;
     await pushNumbers(log, "jobs", count);
     await server.sql(`SELECT ${log.schema}.push('jobs', repeat('é', 524288), priority => 7);
       INSERT INTO ${log.schema}.inbox (id, verb, target, options, payload, error) VALUES
         (gen_random_uuid(), 'session.new', 'k"\\é', '{ "tag": "\\u0000" }', NULL, 'NOKIND k'),
         (gen_random_uuid(), 'queue.push', 'NULL', '{}', '', NULL)`);
+    await untilRows(log, count + 3, "error IS NOT NULL");
     await restoreInto(target, await backupOf(it));
-    const contents = ({ schema }: Log): Promise<string> =>
+    const contents = ({ schema }: Log, which: string): Promise<string> =>
       server.sql(`SELECT count(*) || md5(string_agg((id, verb, target, options, payload)::text, ''
-        ORDER BY number)) FROM ${schema}.inbox WHERE position IS NULL`);
-    assert.equal(await contents(target), await contents(log));
+        ORDER BY number)) FROM ${schema}.inbox WHERE ${which}`);
+    assert.equal(await contents(target, "position IS NULL"), await contents(log, "true"));
     await using next = await instance(target);
     await next.db.queue(queue("jobs", { priorities: "any" })).create();
-    await finishUpgrade(next.node);
     await untilRows(target, 2);
     assert.equal((await next.db.queue("jobs").count()).waiting, count + 1);
   });
@@ -244,7 +243,7 @@ describe("backups of an inbox", { skip: noPostgres, concurrency: 4 }, () => {
 
   test("a row that is too large for a log entry fails the backup, which reports its number", async () => {
     const log = freshLog(server);
-    await using it = await instance(log, { maxLevel: 1 });
+    await using it = await instance(log);
     await server.sql(`INSERT INTO ${log.schema}.inbox (id, verb, target, options, payload) VALUES
       (gen_random_uuid(), 'queue.push', 'q', '{}', repeat('x', ${limits.raftEntryMaxBytes})::bytea)`);
     await assert.rejects(backupOf(it), { code: "TOOLARGE", message: /number 1 has \d+ bytes/ });

@@ -15,7 +15,6 @@ import {
   noChromium,
   openPage,
 } from "../../support/processes/chromium.ts";
-import { assertInfoMatchesStatus } from "../../support/processes/older-status.ts";
 import { ServerProcess, anyPort, notBuilt, run } from "../../support/processes/program.ts";
 
 async function untilWarning({ node }: Instance, expected: RegExp): Promise<void> {
@@ -57,7 +56,14 @@ describe("the status of an inbox", { skip: noPostgres || notBuilt, concurrency: 
     assert.match(text, /^Refused +3 to "<img\/src=x>": NOQUEUE /m);
     assert.match(text, /^Refused +2 to "a\\",error=\\r\\nx:\\u001b": BADQUEUENAME /m);
     assert.match(text, /^Warning +the inbox is retrying 30 refused pushes, for example to "<img/m);
-    await assertInfoMatchesStatus(node.address);
+    const { info } = JSON.parse((await run(["status", "--json", "-a", node.address])).stdout);
+    assert.deepEqual([info.truba_inbox_waiting, info.truba_inbox_refused], [0, 30]);
+    assert.match(info.truba_inbox_target0, /^refused=3,target="<img\/src=x>",error=NOQUEUE /);
+    assert.match(
+      info.truba_inbox_target1,
+      /^refused=2,target="a\\",error=\\r\\nx:\\u001b",error=BADQ/,
+    );
+    assert.equal(info.truba_inbox_warning0, database.inboxWarnings[0]);
 
     await context.test(
       "the console shows refused rows and escapes their targets",
@@ -72,14 +78,6 @@ describe("the status of an inbox", { skip: noPostgres || notBuilt, concurrency: 
         await closePage(page);
       },
     );
-  });
-
-  test("the status warns of rows that wait for an upgrade to finish", async () => {
-    const log = freshLog(server);
-    await (await instance(log, { maxLevel: 1 })).db.close();
-    await using it = await instance(log);
-    await server.sql(`SELECT ${log.schema}.push('q', 'x')`);
-    await untilWarning(it, /^the inbox has 1 waiting push, .* because the upgrade .* not finished/);
   });
 
   test("warns of a row that waits for memory only once it is old", async () => {

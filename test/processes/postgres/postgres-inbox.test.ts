@@ -281,17 +281,10 @@ suite("a push with tx", { skip: noPostgres, concurrency: 4 }, () => {
     assert.equal((await orders.list()).length, 2);
   });
 
-  test("a run that a transaction starts has its delay, timeout and group, from feature level 3 on", async () => {
+  test("a run that a transaction starts has its delay, timeout and group", async () => {
     await using it = await started();
-    await using old = await instance(freshLog(server), { maxLevel: 2 });
     await using tx = await begun(server);
     const options = { tx, id: "late", delay: 60_000, timeout: 1_000 };
-    const refusal = {
-      code: "NOTSUPPORTED",
-      message: /delay, timeout or group needs feature level 3/,
-    };
-    await assert.rejects(old.db.workflows("order").start(1, options), refusal);
-    await assert.rejects(old.db.workflows("order").start(1, { tx, group: "g" }), refusal);
     await it.db.workflows("order").start(1, options);
     const { id } = await it.db.workflows("order").start(1, { tx, group: "g" });
     await tx.query("COMMIT");
@@ -299,13 +292,6 @@ suite("a push with tx", { skip: noPostgres, concurrency: 4 }, () => {
     assert.equal((await it.db.workflows("order").get(id)).group, "g");
     const { createdAtMs, dueAtMs, deadlineAtMs } = await it.db.workflows("order").get("late");
     assert.deepEqual([dueAtMs, deadlineAtMs], [createdAtMs + 60_000, createdAtMs + 61_000]);
-  });
-
-  test("feature level 1 rejects tx without using the transaction", async () => {
-    await using it = await instance(freshLog(server), { maxLevel: 1 });
-    const tx = { query: () => assert.fail("the transaction was used") };
-    const refusal = { code: "NOTSUPPORTED", message: /^tx needs feature level 2/ };
-    await assert.rejects(it.db.workflows("order").start(1, { tx }), refusal);
   });
 
   test("a push rejects invalid input without using the transaction", async () => {

@@ -4,11 +4,9 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, suite, test } from "node:test";
 import { MemoryFileSystem } from "../../../src/base/files/memory-file-system.ts";
-import { finishUpgrade } from "../../../src/node/upgrade.ts";
 import { inboxGrantsSql } from "../../../src/postgres/inbox-schema.ts";
 import { migrationScript } from "../../../src/postgres/migration.ts";
 import { grantsSql, schemaSql } from "../../../src/postgres/schema.ts";
-import { eventually } from "../../support/checks.ts";
 import { type Instance, type Log, freshLog, instance } from "../../support/postgres/instances.ts";
 import { PostgresServer, noPostgres, sql, urlOf } from "../../support/postgres/postgres-server.ts";
 import { committed, untilRows } from "../../support/postgres/transactions.ts";
@@ -51,7 +49,7 @@ suite("schema migration", { skip: noPostgres, concurrency: true }, () => {
         FROM information_schema.columns WHERE table_schema = '${schema}') x(name)`),
     );
 
-  test("the migration only adds to format 1, and inbox rows wait until the upgrade finishes", async () => {
+  test("the migration only adds to format 1, whose log then accepts inbox rows", async () => {
     const log = { url: server.url, schema: "format_1" };
     await server.sql(stored("format-1"));
     const released = await objectsOf(log.schema);
@@ -63,14 +61,11 @@ suite("schema migration", { skip: noPostgres, concurrency: true }, () => {
       released.filter((each) => !migrated.includes(each)),
       [],
     );
-    const push = committed(log, (tx) => a.db.queue("default").push("x", { tx }));
-    await assert.rejects(push, { code: "NOTSUPPORTED", message: /truba upgrade finish/ });
-    await server.sql("SELECT format_1.push('default', 'from SQL')");
-    await eventually(() => a.node.cluster.database?.inbox?.waiting === 1);
     assert.deepEqual(await texts(a), ["in a base run", "in a delta", "in an entry"]);
-    await finishUpgrade(a.node, []);
+    await committed(log, (tx) => a.db.queue("default").push("with tx", { tx }));
+    await server.sql("SELECT format_1.push('default', 'from SQL')");
     await untilRows(log, 0);
-    assert.deepEqual(await texts(a), ["from SQL"]);
+    assert.deepEqual(await texts(a), ["with tx", "from SQL"]);
   });
 
   test("P10: a stored inbox opens with its waiting, claimed and refused rows", async () => {
@@ -84,7 +79,7 @@ suite("schema migration", { skip: noPostgres, concurrency: true }, () => {
     assert.deepEqual(await texts(a, "later"), ["refused", "refused in the state"]);
   });
 
-  test("the migration of a released inbox keeps its calls and grants, and keys wait for level 3", async () => {
+  test("the migration of a released inbox keeps its calls and grants", async () => {
     const owner = freshLog(server);
     const { schema } = owner;
     const log = await roleFor(owner);
@@ -107,23 +102,20 @@ suite("schema migration", { skip: noPostgres, concurrency: true }, () => {
     ]);
 
     await committed(log, async (tx) => {
-      const refusal = { code: "NOTSUPPORTED", message: /^key needs feature level 3/ };
-      await assert.rejects(a.db.queue("jobs").push("x", { tx, key: "k" }), refusal);
+      await a.db.queue("jobs").push("x", { tx, key: "with tx" });
       for (const name of ["$1", "$1::text", "$1::varchar", "$1::name", "$1::char(4)"])
         for (const payload of ["'1'", "'1'::varchar", "'1'::bytea", "'1'::json", "'1'::jsonb"])
           for (const rest of ["", ", NULL", ", 0", ", task_group => 'g'"])
             await tx.query(`SELECT ${schema}.push(${name}, ${payload}${rest})`, ["jobs"]);
     });
     await server.sql(`TABLE ${schema}.dependent; SELECT ${schema}.push('jobs', 'x', key => 'k')`);
-    await untilRows(log, 1, "verb = 'queue.pushkey' AND error LIKE 'NOTSUPPORTED key needs%'");
-    await untilRows(log, 1);
-    assert.equal((await a.db.queue("jobs").count()).waiting, 101);
+    await untilRows(log, 0);
+    assert.equal((await a.db.queue("jobs").count()).waiting, 103);
     await server.sql(
       `SELECT ${schema}.push('jobs', 'x', name => 'n'), ${schema}.push('jobs', 'x', dedup => repeat('d', 129))`,
     );
-    await untilRows(log, 2, "error LIKE 'NOTSUPPORTED %needs feature level 4%'");
-    await finishUpgrade(a.node, []);
     await untilRows(log, 0);
+    assert.equal((await a.db.queue("jobs").count()).waiting, 105);
     assert.equal((await a.db.queue("jobs").task({ key: "k" }))?.state, "waiting");
   });
 

@@ -6,7 +6,6 @@ import { withLimits } from "../../../simulator/cluster/small-limits.ts";
 import { must } from "../../../src/base/assert.ts";
 import { MemoryFileSystem } from "../../../src/base/files/memory-file-system.ts";
 import { queue } from "../../../src/index.ts";
-import { finishUpgrade } from "../../../src/node/upgrade.ts";
 import { bytesOf, restored } from "../../node/backup/backup-world.ts";
 import { eventually } from "../../support/checks.ts";
 import { upTo } from "../../support/numbered.ts";
@@ -352,15 +351,14 @@ describe("values in PostgreSQL", { skip: noPostgres }, () => {
 
   test("without the privileges for pieces, values stay in memory and a warning names the remedy", async () => {
     const { schema, url } = freshLog(server);
-    await (await instance({ schema, url }, { maxLevel: 2 })).db.close();
+    await (await instance({ schema, url })).db.close();
     await server.sql(`CREATE ROLE old LOGIN; GRANT USAGE ON SCHEMA ${schema} TO old;
       GRANT ALL ON ALL TABLES IN SCHEMA ${schema} TO old; REVOKE ALL ON ${schema}.pieces FROM old;
       GRANT ALL ON ALL SEQUENCES IN SCHEMA ${schema} TO old`);
     await using it = await instance({ schema, url: urlOf([server.port], "old") });
-    await finishUpgrade(it.node);
     await sleep(1_500);
     await set(it, [1]);
-    assert.deepEqual([it.node.cluster.level, it.node.values.status.liveBytes], [5, 0]);
+    assert.equal(it.node.values.status.liveBytes, 0);
     assert.match(it.said.join(), /large values stay in memory.*truba log init/);
   });
 });
