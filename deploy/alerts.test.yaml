@@ -193,17 +193,17 @@ tests:
   - interval: 1m
     input_series:
       - series: truba_feature_level_max{job="truba",instance="a"}
-        values: 2x9 2x1441
+        values: 2x9 2x1561
       - series: truba_feature_level{job="truba",instance="a"}
-        values: 2x9 1x1441
+        values: 2x9 1x1561
     alert_rule_test:
-      - { alertname: TrubaUpgradeUnfinished, eval_time: 1449m }
+      - { alertname: TrubaUpgradeUnfinished, eval_time: 1569m }
       - alertname: TrubaUpgradeUnfinished
-        eval_time: 1450m
+        eval_time: 1570m
         exp_alerts:
           - exp_labels: { job: truba, severity: warning }
             exp_annotations:
-              summary: The upgrade of truba is not finished
+              summary: The upgrade of truba has not finished by itself; truba status shows why
               runbook: docs/operations/runbook.md#an-upgrade-is-stuck
   - interval: 1m
     input_series:

@@ -130,12 +130,13 @@ groups:
         annotations:
           summary: "{{ $labels.job }} has no room for more failures, so work waits"
           runbook: docs/operations/runbook.md#memory-is-full
+      # An upgrade finishes by itself a day after the last process of the old version has stopped.
       - alert: TrubaUpgradeUnfinished
         expr: max by (job) (truba_feature_level_max - truba_feature_level) > 0
-        for: 1d
+        for: 26h
         labels: { severity: warning }
         annotations:
-          summary: The upgrade of {{ $labels.job }} is not finished
+          summary: The upgrade of {{ $labels.job }} has not finished by itself; truba status shows why
           runbook: docs/operations/runbook.md#an-upgrade-is-stuck
       # The metric begins at 0 with each start, so the rule looks back over restarts.
       # An archive replaces manual backups, and has its own alerts.
