@@ -37,8 +37,6 @@ import {
   saysUnknownOption,
   oneOfText,
   withRenamedFields,
-  fixedSettingText,
-  saysFixedSetting,
   tlsRequiredText,
   saysTlsRequired,
   unlistedHostText,
@@ -83,13 +81,6 @@ suite("P9: texts that other versions read", () => {
       ],
       [saysTlsRequired, pinned(tlsRequiredText, "this node requires TLS for remote connections")],
       [
-        saysFixedSetting,
-        pinned(
-          fixedSettingText,
-          "the configuration is read at startup from the file, environment and flags; this setting cannot be changed at run time",
-        ),
-      ],
-      [
         saysUnlistedOrigin,
         pinned(
           unlistedOriginText("http://a"),
@@ -97,12 +88,6 @@ suite("P9: texts that other versions read", () => {
         ),
       ],
       [saysUnlistedOrigin, unlistedHostText("a")],
-      // The wording up to 0.4.0.
-      [saysTlsRequired, "from other machines this node takes TLS only"],
-      [
-        saysFixedSetting,
-        "the configuration is read when the node starts, from its file, its environment and its flags; it cannot be changed here",
-      ],
     ] as const;
     for (const [own, text] of refusals)
       for (const [says] of refusals)

@@ -3,7 +3,6 @@ import { sizeText } from "../src/base/size.ts";
 import { type Trouble, longStepText, troubleOf } from "../src/protocol/health-text.ts";
 import type { NodeStatus } from "../src/protocol/node-status.ts";
 import type { FoundQueues } from "../src/protocol/overview.ts";
-import { newerWorkerAdvice } from "../src/protocol/workflow-names.ts";
 import { href, scheduleHref } from "./address.ts";
 import { capitalized, counted, spanText } from "./text.ts";
 
@@ -98,7 +97,7 @@ function ofQueues({ dead, unattended }: TroubledQueues): Maybe[] {
 
 function ofWork({ workflows, kinds }: NodeStatus): Maybe[] {
   const ofRuns = workflows.flatMap((runs): Maybe[] => {
-    const { workflow, failed, blocked, due, overdueMs, needNewerWorker = 0, longStep } = runs;
+    const { workflow, failed, blocked, due, overdueMs, longStep } = runs;
     const to = (state?: string): string => href(["workflows", workflow], { state });
     const late = `${counted(due, "run")} of ${workflow} waiting for a worker`;
     return [
@@ -109,11 +108,6 @@ function ofWork({ workflows, kinds }: NodeStatus): Maybe[] {
         mild(
           href(["workflows", workflow, longStep.id]),
           `In ${workflow}, ${longStepText(longStep)}`,
-        ),
-      needNewerWorker > 0 &&
-        mild(
-          to(),
-          `${counted(needNewerWorker, "run")} of ${workflow} waiting for ${newerWorkerAdvice}`,
         ),
     ];
   });
@@ -178,6 +172,5 @@ export function clusterFindings(status: NodeStatus): Finding[] {
     ...(database?.inboxWarnings ?? []).map((text) => mild(to, `PostgreSQL: ${text}`)),
     status.incomplete === true &&
       mild(to, "A partition is not responding, so counts are incomplete"),
-    status.upgrade !== undefined && mild(to, `Upgrade: ${status.upgrade}`),
   ].filter((finding) => finding !== false);
 }

@@ -2,7 +2,6 @@
 import { createContext } from "preact";
 import { useContext } from "preact/hooks";
 import { must } from "../src/base/assert.ts";
-import { type Feature, supports } from "../src/base/feature-level.ts";
 import type { NodeStatus } from "../src/protocol/node-status.ts";
 
 export interface KnownNode {
@@ -32,13 +31,4 @@ export function useRole(needed: "write" | "admin"): boolean {
   const { token, mountRole } = useStatus();
   const role = mountRole ?? token?.role ?? "admin";
   return role === "admin" || role === needed;
-}
-
-/** For a feature that depends on the node's version. A mounted console may be newer than its node. */
-export function useNodeFeature(feature: Feature): boolean {
-  return supports(useStatus().nodes.find(({ self }) => self)?.maxLevel, feature);
-}
-
-export function useFeature(feature: Feature): boolean {
-  return supports(useStatus().level, feature);
 }

@@ -30,7 +30,7 @@ export async function loadInOrder(query: TaskQuery, signal: AbortSignal): Promis
     signal,
   );
   const last = tasks.at(-1)?.task;
-  // An older host ignores the preview, so a page can be short without being the last.
+  // The node limits the size of a response, so a page can be short without being the last.
   const probe = { ...query, after: last, count: 1, previewBytes };
   const hasNext = last !== undefined && (await call("queue.peek", probe, signal)).tasks.length > 0;
   return { tasks, next: hasNext ? last : undefined };
@@ -88,7 +88,6 @@ export interface NamedTask {
 /** The tasks with this number or key. It also finds a task of which only the end is kept. */
 export async function loadNamed(
   { queue, match = "" }: TaskQuery,
-  hasKeys: boolean,
   signal: AbortSignal,
 ): Promise<NamedTask[]> {
   const number = wholeNumberOf(match);
@@ -96,11 +95,10 @@ export async function loadNamed(
     call("queue.task", { queue, ...target }, signal).then(
       ({ task, state }) => [{ by, task, state }],
       // A text may be too long for a key.
-      (error: unknown) =>
-        hasCode(error, "NOTASK", "BADVALUE", "NOTSUPPORTED") ? [] : Promise.reject(error),
+      (error: unknown) => (hasCode(error, "NOTASK", "BADVALUE") ? [] : Promise.reject(error)),
     );
   return [
     ...(number ? await find("number", { task: number }) : []),
-    ...(hasKeys ? await find("key", { key: match }) : []),
+    ...(await find("key", { key: match })),
   ];
 }

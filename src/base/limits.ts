@@ -494,8 +494,8 @@ export const limits = {
   fullQueueRecordsCount: 32,
   /** How often a workflow's worker checks whether a pending upgrade has been finished. */
   levelCheckMs: 1_000,
-  /** A stop, or a run that older workers cannot take, is reported once it is this much overdue. */
-  newerWorkerWarningMs: 5_000,
+  /** A cancel or timeout that no worker takes is reported once it is this much overdue. */
+  overdueStopWarningMs: 5_000,
   /** Maximum number of running steps that a run names. */
   runningStepsMaxCount: 8,
   /** Maximum number of descendants that are searched for the calls that a cancel waits for. */

@@ -162,7 +162,7 @@ const finish = program
   .command("upgrade")
   .description("manage a rolling upgrade")
   .command("finish")
-  .description("enable the new version's features once all nodes run it; prevents rollback")
+  .description("finish an upgrade now, instead of after a day; prevents rollback")
   .option("--without <NAME...>", "skip a dead member that was not upgraded");
 withNodeFlags(finish).action(async (options) => {
   const { runFinishUpgrade } = await import("./commands/upgrade.ts");

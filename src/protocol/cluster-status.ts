@@ -132,7 +132,6 @@ const workflowStatus = {
   ...runCounts,
   due: count("due runs that no worker has taken"),
   overdueMs,
-  needNewerWorker: count("overdue runs that workers before version 0.7.0 cannot take").optional(),
   longStep: object({
     id: runId,
     name: text("name of the step"),

@@ -1,7 +1,7 @@
 /**
  * Error texts that a program reads, because their code does not say enough. Each writer stands
- * beside its matcher. The two may run in different versions, so a matcher must accept what released
- * nodes send, and a writer must keep the part that released clients look for.
+ * beside its matcher. The two may run in different versions, so a matcher must accept what the
+ * previous release sends, and a writer must keep the part that it looks for.
  */
 
 export function queueDeletedText(queue: string): string {
@@ -67,13 +67,6 @@ export function withRenamedFields(text: string, rename: (field: string) => strin
   return text.replace(/(?<=^a \w+ (?:needs exactly|takes at most) one of ).*/, (fields) =>
     fields.replace(/\b(?!and\b)\w+/g, rename),
   );
-}
-
-export const fixedSettingText =
-  "the configuration is read at startup from the file, environment and flags; this setting cannot be changed at run time";
-
-export function saysFixedSetting(text: string): boolean {
-  return text.startsWith("the configuration is read");
 }
 
 export const tlsRequiredText = "this node requires TLS for remote connections";

@@ -98,7 +98,7 @@ const localStatus = {
   version: text("version of Truba", { example: "0.9.0" }),
   condition: choice(["serving", "diskfull", "draining", "stopped"], "the node's operating state"),
   level: count("the cluster's feature level", { example: 5 }),
-  upgrade: text("the next step of an unfinished upgrade").optional(),
+  upgrade: text("when an unfinished upgrade will finish, or who holds it up").optional(),
   database: object(database).optional(),
   memoryLimit: object({
     limitBytes: count("max-memory, or else the container's or machine's memory; 0 = none"),
@@ -138,10 +138,10 @@ const usage = {
 
 const memoryBytes = count("resident memory of the process; 0 if unknown");
 
-/** The reply to TRUBA.STATUS. Version 0.5.0 does not send `local`. */
+/** The reply to TRUBA.STATUS. */
 const statusReply = {
   ...clusterStatus,
-  local: object({ ...localStatus, ...usage, memoryBytes }).optional(),
+  local: object({ ...localStatus, ...usage, memoryBytes }),
 };
 
 const localPartition = {

@@ -47,10 +47,6 @@ export function parseTakenKind(name: string): {
   };
 }
 
-/** The cause and the remedy, for overdue runs that need rules 3. */
-export const newerWorkerAdvice =
-  "a worker with Truba 0.7.0 or newer; if none is running, update the library of your workers";
-
 /** Workers take runs as sessions, so a take may name a workflow's kind. Throws BADVALUE. */
 export function checkTakeableKindName(field: string, name: string): void {
   if (!isKindName(workflowOfKind(parseTakenKind(name).kind))) checkKindName(field, name);

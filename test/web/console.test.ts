@@ -135,20 +135,19 @@ suite("the console's list of findings", () => {
     ]);
   });
 
-  test("findings about memory, disk, lag and upgrades link to the cluster page", () => {
+  test("findings about memory, disk and lag link to the cluster page, and an upgrade is not one", () => {
     const changes = {
       memoryLimit: { percent: 80, full: false },
       disk: { freeBytes: 2 ** 28, totalBytes: 2 ** 32 },
       nodes: [{ name: "n2", health: "behind", problem: "n2 is behind in partition 1" }],
       waits: ["balancing needs n2"],
-      upgrade: "run truba upgrade",
+      upgrade: "it finishes by itself in 23 hours",
     };
     assert.deepEqual(found(changes), [
       "bad #/cluster The node n2 is behind in partition 1",
       "mild #/cluster The disk of n1 has only 256 MiB free",
       "mild #/cluster The memory of n1 is 80 % full",
       "mild #/cluster Balancing needs n2",
-      "mild #/cluster Upgrade: run truba upgrade",
     ]);
     const full = found({ condition: "diskfull", memoryLimit: { percent: 5, full: true } });
     assert.match(

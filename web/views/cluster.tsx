@@ -30,7 +30,7 @@ const stateTones: Readonly<Record<PlacedPartition["state"], Tone>> = {
 
 export function Cluster() {
   const status = useStatus();
-  const { nodes, advice, database, archive } = status;
+  const { nodes, advice, upgrade, database, archive } = status;
   const upCount = nodes.filter(({ health }) => health !== "down").length;
   return (
     <>
@@ -41,6 +41,7 @@ export function Cluster() {
       {advice !== undefined && <Notice mild>{advice}</Notice>}
       <Card title="Nodes" note={`${upCount} of ${nodes.length} up, feature level ${status.level}`}>
         <Table label="Nodes" rows={nodes} keyOf={({ id }) => id} columns={memberColumns} />
+        {upgrade !== undefined && <p class="quiet">Upgrade: {upgrade}</p>}
       </Card>
       {archive && <Archive archive={archive} />}
       {database ? <Database database={database} /> : <Partitions />}

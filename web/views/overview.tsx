@@ -3,7 +3,7 @@ import type { Activity } from "../../src/protocol/overview.ts";
 import { href } from "../address.ts";
 import { type Finding, type TroubledQueues, findingsOf } from "../attention.ts";
 import { sendForJson } from "../http.ts";
-import { useNodeFeature, useStatus } from "../node-context.ts";
+import { useStatus } from "../node-context.ts";
 import { Chart, activityEveryMs } from "../parts/chart.tsx";
 import { CopyButton } from "../parts/copy-button.tsx";
 import { Badge, Card, Facts, Loaded, Title } from "../parts/layout.tsx";
@@ -16,8 +16,7 @@ const namedQueuesCount = 5;
 
 export function Overview() {
   const status = useStatus();
-  const hasHealth = useNodeFeature("queueHealth");
-  const queues = usePolled((signal) => loadTroubledQueues(hasHealth, signal), [hasHealth]);
+  const queues = usePolled(loadTroubledQueues, []);
   const activity = usePolled(
     (signal) => sendForJson<Activity>("v1/activity", { signal }),
     [],
@@ -40,6 +39,7 @@ export function Overview() {
           }
         </Loaded>
       </Card>
+      {status.upgrade !== undefined && <p class="quiet">Upgrade: {status.upgrade}</p>}
       <Card title="Last hour" note="whole cluster, while this node was running">
         <Loaded polled={activity}>{(value) => <Charts activity={value} />}</Loaded>
       </Card>
@@ -49,16 +49,11 @@ export function Overview() {
   );
 }
 
-async function loadTroubledQueues(
-  hasHealth: boolean,
-  signal: AbortSignal,
-): Promise<TroubledQueues> {
+async function loadTroubledQueues(signal: AbortSignal): Promise<TroubledQueues> {
   const [dead, unattended, troubled] = await Promise.all([
     searchQueues({ only: "dead", sort: "dead", count: namedQueuesCount }, signal),
     searchQueues({ only: "unattended", sort: "waiting", count: namedQueuesCount }, signal),
-    hasHealth
-      ? searchQueues({ only: "troubled", sort: "trouble", count: namedQueuesCount }, signal)
-      : { total: 0, queues: [] },
+    searchQueues({ only: "troubled", sort: "trouble", count: namedQueuesCount }, signal),
   ]);
   return { dead, unattended, troubled };
 }

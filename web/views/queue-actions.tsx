@@ -2,7 +2,6 @@
 import type { TaskState } from "../../src/protocol/results/queue-results.ts";
 import { href } from "../address.ts";
 import { deadCount } from "../attention.ts";
-import { useFeature } from "../node-context.ts";
 import { Action } from "../parts/action.tsx";
 import {
   choiceField,
@@ -21,19 +20,15 @@ import { profileFields } from "./task-profile.ts";
 type Stats = Answer<"queue.stats">;
 
 export function QueueActions({ stats: { queue, paused, health } }: { stats: Stats }) {
-  const hasKeys = useFeature("taskKeys");
-  const hasProfiles = useFeature("taskProfiles");
   const fields = {
     text: textField("Payload", { multiline: true, hint: "Text or JSON, stored as you type it." }),
     priority: priorityField("Priority", { hint: "Only queues with priorities use it." }),
     delayMs: durationField("Delay", { hint: "For example 30s or 2h." }),
-    ...(hasKeys && {
-      key: wordField("Key", { hint: "Your id for the task, unique until it ends." }),
-      ifExists: choiceField("If the key exists", ["keep", "replace"], {
-        hint: "What happens to the task that has it.",
-      }),
+    key: wordField("Key", { hint: "Your id for the task, unique until it ends." }),
+    ifExists: choiceField("If the key exists", ["keep", "replace"], {
+      hint: "What happens to the task that has it.",
     }),
-    ...(hasProfiles && profileFields),
+    ...profileFields,
   };
   return (
     <>
@@ -102,7 +97,6 @@ export function StateActions({ stats, state }: { stats: Stats; state: TaskState 
 }
 
 export function PurgeDone({ stats: { queue, done } }: { stats: Stats }) {
-  if (!useFeature("purgeDone")) return null;
   const tasks = done === undefined ? "" : `the ${counted(done, "done task")} and `;
   return (
     <div class="actions">

@@ -16,12 +16,7 @@ export function QueueCharts({ queue }: { queue: string }) {
 }
 
 function Charts({ timesMs, intervalMs, tasks, wait, run, incomplete }: QueueActivity) {
-  if (incomplete)
-    return (
-      <Notice mild>
-        The node that holds this queue is not responding, or runs an older version.
-      </Notice>
-    );
+  if (incomplete) return <Notice mild>The node that holds this queue is not responding.</Notice>;
   if (timesMs.length === 0)
     return <Empty>The charts begin with the next interval of ten seconds.</Empty>;
   const rates = (["done", "failed", "added"] as const).map((label) => ({

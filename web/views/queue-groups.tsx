@@ -20,12 +20,7 @@ export function Groups({ stats }: { stats: Stats }) {
 }
 
 function List({ stats, total, groups, incomplete }: QueueGroups & { stats: Stats }) {
-  if (incomplete)
-    return (
-      <Notice mild>
-        The node that holds this queue is not responding, or runs an older version.
-      </Notice>
-    );
+  if (incomplete) return <Notice mild>The node that holds this queue is not responding.</Notice>;
   if (groups.length === 0)
     return <Empty>No group has a waiting or leased task. A push can name its task's group.</Empty>;
   const { queue, groupConcurrency } = stats;

@@ -2,7 +2,6 @@
 import { drainText, percentilesText, troubleOf } from "../../src/protocol/health-text.ts";
 import type { QueueHealth } from "../../src/protocol/results/queue-results.ts";
 import { href } from "../address.ts";
-import { useFeature } from "../node-context.ts";
 import { Action } from "../parts/action.tsx";
 import { Card, Facts, Notice } from "../parts/layout.tsx";
 import { countText, counted, spanText } from "../text.ts";
@@ -67,7 +66,7 @@ function TroubleNotice({ queue, health }: Props) {
 }
 
 export function RetryAll({ queue, health: { retrying } }: Props) {
-  if (!useFeature("retryAll") || retrying === 0) return null;
+  if (retrying === 0) return null;
   return (
     <Action
       ask={{

@@ -1,8 +1,6 @@
 /** The settings of a queue, and the form that alters its policies. */
-import { reaches } from "../../src/base/feature-level.ts";
 import { sizeText } from "../../src/base/size.ts";
 import { type Policy, policyRows } from "../../src/protocol/verbs/queue-policies.ts";
-import { useFeature, useStatus } from "../node-context.ts";
 import { Action } from "../parts/action.tsx";
 import {
   type Field,
@@ -25,7 +23,7 @@ type Stats = Answer<"queue.stats">;
 
 export function QueueSettings({ stats }: { stats: Stats }) {
   const { queue, implementation, order, priorityMin, priorityMax } = stats;
-  const fields = fieldsOf(stats, useStatus().level);
+  const fields = fieldsOf(stats);
   const range = priorityMin === null ? undefined : `${priorityMin} to ${priorityMax}`;
   return (
     <div class="stack">
@@ -69,7 +67,7 @@ export function QueueSettings({ stats }: { stats: Stats }) {
 function AddPriorities({ stats }: { stats: Stats }) {
   const { queue, implementation, priorityMin, priorityMax } = stats;
   const isFifo = implementation === "fifo";
-  if (!useFeature("gainedPriorities") || (!isFifo && priorityMin === null)) return null;
+  if (!isFifo && priorityMin === null) return null;
   const fields = {
     priorityMin: priorityField("Lowest priority", { initial: String(priorityMin ?? "") }),
     priorityMax: priorityField("Highest priority", { initial: String(priorityMax ?? "") }),
@@ -97,11 +95,12 @@ function AddPriorities({ stats }: { stats: Stats }) {
   );
 }
 
-/** A field for each policy that the cluster's level allows. */
-function fieldsOf(stats: Stats, level: number | undefined): Fields {
-  const allowed = policyRows.filter((policy) => reaches(level, policy.level));
+function fieldsOf(stats: Stats): Fields {
   return Object.fromEntries(
-    allowed.map((policy) => [policy.name, fieldOf(policy, stats[policy.name] ?? policy.default)]),
+    policyRows.map((policy) => [
+      policy.name,
+      fieldOf(policy, stats[policy.name] ?? policy.default),
+    ]),
   );
 }
 

@@ -74,7 +74,7 @@ function List({ workers, unlistedCount, otherHeld = 0, unreportedNodes }: QueueW
       {unreportedNodes.length > 0 && (
         <p class="quiet">
           Waiting for the workers at {unreportedNodes.join(", ")}. A node reports them within a few
-          seconds, unless it is down or runs an older version.
+          seconds, unless it is down.
         </p>
       )}
       {unlistedCount > 0 && <p class="quiet">The list omits {counted(unlistedCount, "worker")}.</p>}

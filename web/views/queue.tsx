@@ -1,7 +1,6 @@
 /** One queue: its tasks by state, its groups, events, charts and workers, and its settings. */
 import { type Address, href, oneOf, wholeNumberOf } from "../address.ts";
 import { deadCount } from "../attention.ts";
-import { useFeature } from "../node-context.ts";
 import { Badge, Card, Empty, Loaded, Missing, Tabs, Title } from "../parts/layout.tsx";
 import { Pager } from "../parts/table.tsx";
 import { Find } from "../parts/search.tsx";
@@ -50,13 +49,9 @@ export function Queue({ queue, query }: { queue: string; query: Address["query"]
     (signal) => call("queue.stats", { queue, health: true }, signal),
     [queue],
   );
-  const canKeepValues = useFeature("keepValues");
   const stats = polled.value;
   const hasGroups = (stats?.groups ?? stats?.groupConcurrency) !== undefined;
-  const tabs = allTabs.filter((each) => {
-    if (each === "groups") return hasGroups || query["state"] === each;
-    return each !== "done" || canKeepValues;
-  });
+  const tabs = allTabs.filter((each) => each !== "groups" || hasGroups || query["state"] === each);
   const tab = oneOf(tabs, query["state"]) ?? "waiting";
   const searchesAll = Boolean(query["match"]) && tab !== "dead";
   return (
@@ -147,7 +142,7 @@ function TaskList({
   after: number | undefined;
 }) {
   const { queue } = stats;
-  const isNewest = useFeature("taskSearch") && (state === "dead" || state === "done");
+  const isNewest = state === "dead" || state === "done";
   const load = isNewest ? loadNewest : loadInOrder;
   const polled = usePolled(
     (signal) => load({ queue, state, after }, signal),

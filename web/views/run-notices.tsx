@@ -2,7 +2,6 @@
 import { itemPrefixOf } from "../../src/protocol/map-texts.ts";
 import { cancelRemedy } from "../../src/protocol/nested-steps.ts";
 import { type NamedRun, isSameRun } from "../../src/protocol/retry-preview.ts";
-import { useFeature } from "../node-context.ts";
 import { Notice } from "../parts/layout.tsx";
 import { usePolled } from "../polling.ts";
 import { callsByName } from "../retry-choice.ts";
@@ -16,7 +15,6 @@ const failedShownCount = 8;
 
 export function RunNotices({ run }: { run: RunDetails }) {
   const { error, parent, state, failedCalls = [] } = run;
-  const hasDryRun = useFeature("exactRetry");
   const calls = callsByName(run);
   const withItems = (name: string): string => {
     const items = calls.get(name)?.items;
@@ -36,7 +34,7 @@ export function RunNotices({ run }: { run: RunDetails }) {
           {run.state === "failed" ? "Note" : "Overdue"}: {run.warning}.
         </Notice>
       )}
-      {hasDryRun && failedCalls.length > 0 && (
+      {failedCalls.length > 0 && (
         <Notice mild>
           {counted(failedCalls.length, "call")} failed:{" "}
           <b>{failedCalls.slice(0, failedShownCount).map(withItems).join(", ")}</b>
@@ -45,7 +43,7 @@ export function RunNotices({ run }: { run: RunDetails }) {
         </Notice>
       )}
       <LostUndos of={run} />
-      {hasDryRun && parent && state !== "failed" && !run.cancelRequested && (
+      {parent && state !== "failed" && !run.cancelRequested && (
         <FailedParent run={run} parent={parent} />
       )}
     </>

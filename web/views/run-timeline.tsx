@@ -2,14 +2,14 @@
 import { nestedSteps } from "../../src/protocol/nested-steps.ts";
 import { type RunStep, isFinished } from "../../src/protocol/verbs/workflow-fields.ts";
 import { href } from "../address.ts";
-import { useFeature, useNowMs } from "../node-context.ts";
-import { Action, DialogAction } from "../parts/action.tsx";
+import { useNowMs } from "../node-context.ts";
+import { DialogAction } from "../parts/action.tsx";
 import { Empty } from "../parts/layout.tsx";
 import { StackTrace } from "../parts/stack-trace.tsx";
 import { State, TextBlock, Time } from "../parts/value.tsx";
 import { failedLabels, labelOf } from "../retry-choice.ts";
 import { counted, spanText } from "../text.ts";
-import { type Answer, call } from "../verbs.ts";
+import type { Answer } from "../verbs.ts";
 import { MapProgress } from "./map-progress.tsx";
 import { RetryDialog } from "./retry-dialog.tsx";
 import { RunLink } from "./run-link.tsx";
@@ -103,49 +103,24 @@ interface GoBackProps {
 }
 
 function GoBack({ run, step, isListed }: GoBackProps) {
-  const hasDryRun = useFeature("exactRetry");
   const { type, name, state } = step;
-  const { workflow, id } = run;
   const isBusy = run.state === "running" || run.cancelRequested || run.waitsFor === "children";
   if (isBusy || isFinished(run) || state === "skipped" || type === "undo") return null;
   const label = `Go back to ${type} ${name}`;
-  if (hasDryRun) {
-    const isBetweenAttempts =
-      state === "waiting" && step.attempts > 0 && step.untilMs !== undefined;
-    const isFailure =
-      state === "failed" || isListed || (isBetweenAttempts && run.state === "failed");
-    if (state === "setAside" || (isFailure && run.state === "failed")) return null;
-    // Going back to a failed call would also repeat later ones.
-    return isFailure ? (
-      <DialogAction
-        label={`Retry ${type} ${name}`}
-        dialog={<RetryDialog run={run} first={{ only: [labelOf(step)] }} />}
-      >
-        Retry
-      </DialogAction>
-    ) : (
-      <DialogAction
-        label={label}
-        dialog={<RetryDialog run={run} first={{ from: labelOf(step) }} />}
-      >
-        Go back
-      </DialogAction>
-    );
-  }
-  return (
-    <Action
-      label={label}
-      ask={{
-        title: `Go back to ${name}?`,
-        text: "This step and all later ones run again. What they did before is not undone, and their open children and tasks are cancelled.",
-        submit: "Go back",
-      }}
-      run={async () => {
-        await call("workflow.retry", { workflow, id, from: labelOf(step) });
-        return `The run ${id} goes back to ${name}.`;
-      }}
+  const isBetweenAttempts = state === "waiting" && step.attempts > 0 && step.untilMs !== undefined;
+  const isFailure = state === "failed" || isListed || (isBetweenAttempts && run.state === "failed");
+  if (state === "setAside" || (isFailure && run.state === "failed")) return null;
+  // Going back to a failed call would also repeat later ones.
+  return isFailure ? (
+    <DialogAction
+      label={`Retry ${type} ${name}`}
+      dialog={<RetryDialog run={run} first={{ only: [labelOf(step)] }} />}
     >
+      Retry
+    </DialogAction>
+  ) : (
+    <DialogAction label={label} dialog={<RetryDialog run={run} first={{ from: labelOf(step) }} />}>
       Go back
-    </Action>
+    </DialogAction>
   );
 }

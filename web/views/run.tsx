@@ -4,7 +4,6 @@ import type { RunningStep } from "../../src/protocol/results/workflow-results.ts
 import { isAwaited, obstacleTexts } from "../../src/protocol/nested-steps.ts";
 import { type RunStep, isFinished, isOpenRun } from "../../src/protocol/verbs/workflow-fields.ts";
 import { href } from "../address.ts";
-import { useFeature } from "../node-context.ts";
 import { Action, DialogAction } from "../parts/action.tsx";
 import { durationField, jsonField, textField } from "../parts/fields.ts";
 import { Badge, Card, Facts, Loaded, Missing, Title } from "../parts/layout.tsx";
@@ -221,7 +220,6 @@ function Wait({ step: { type, name, attempts, untilMs, child, queue } }: { step:
 
 function RunActions({ run }: { run: RunDetails }) {
   const { workflow, id, state } = run;
-  const hasDryRun = useFeature("exactRetry");
   const canRetry = state === "failed" || state === "blocked";
   const awaited = waitingSteps(run).find(({ type }) => type === "waitFor");
   const fields = {
@@ -242,19 +240,7 @@ function RunActions({ run }: { run: RunDetails }) {
           Signal
         </Action>
       )}
-      {canRetry && hasDryRun && (
-        <DialogAction dialog={<RetryDialog run={run} />}>Retry</DialogAction>
-      )}
-      {canRetry && !hasDryRun && (
-        <Action
-          run={async () => {
-            await call("workflow.retry", { workflow, id });
-            return `Retrying the run ${id}.`;
-          }}
-        >
-          Retry
-        </Action>
-      )}
+      {canRetry && <DialogAction dialog={<RetryDialog run={run} />}>Retry</DialogAction>}
       {!isFinished(run) && <Cancel run={run} />}
       <Action
         destructive
@@ -276,7 +262,6 @@ function RunActions({ run }: { run: RunDetails }) {
 }
 
 function Cancel({ run: { workflow, id, cancelRequested } }: { run: RunDetails }) {
-  const hasGrace = useFeature("boundedCancel");
   const graceMs = durationField("Grace", {
     hint: "The longest wait for running steps and tasks, such as 30s. One that is given up may still take effect afterwards.",
     // Without a grace, a second cancel would only drop the signals that start the next run.
@@ -288,7 +273,7 @@ function Cancel({ run: { workflow, id, cancelRequested } }: { run: RunDetails })
       ask={{
         title: `Cancel the run ${id}?`,
         text: "This stops 1 run with its children, and undoes its finished steps.",
-        ...(hasGrace && { fields: { graceMs } }),
+        fields: { graceMs },
         submit: "Cancel 1 run",
       }}
       run={async (options) => {

@@ -2,7 +2,7 @@
 import type { RunningTask, RunningTasks } from "../../src/protocol/overview.ts";
 import { href, queryText } from "../address.ts";
 import { sendForJson } from "../http.ts";
-import { Card, Empty, Loaded, Missing, Notice, Title } from "../parts/layout.tsx";
+import { Card, Empty, Loaded, Notice, Title } from "../parts/layout.tsx";
 import { type Column, Table } from "../parts/table.tsx";
 import { usePolled } from "../polling.ts";
 import { countText, counted, spanText } from "../text.ts";
@@ -32,7 +32,7 @@ export function Running() {
   return (
     <>
       <Title>Running</Title>
-      <Loaded polled={polled} missing={<Missing>This view needs a node of version 0.8.0.</Missing>}>
+      <Loaded polled={polled}>
         {({ tasks, total, incomplete }) => (
           <Card>
             {incomplete && (

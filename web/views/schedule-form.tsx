@@ -2,7 +2,6 @@
 import { profileIn } from "../../src/protocol/push-rules.ts";
 import type { ScheduleInfo } from "../../src/protocol/results/schedule-results.ts";
 import { targetOf } from "../address.ts";
-import { useFeature } from "../node-context.ts";
 import { Action } from "../parts/action.tsx";
 import { choiceField, durationField, initialDuration, wordField } from "../parts/fields.ts";
 import { type Answer, call } from "../verbs.ts";
@@ -11,8 +10,6 @@ export function EditSchedule({ info }: { info: ScheduleInfo }) {
   const { schedule } = info;
   const [type, target] = targetOf(info);
   const name = { schedule, [type]: target };
-  const hasIntervals = useFeature("scheduleIntervals");
-  const hasOverlap = useFeature("scheduleOverlap");
   const ofQueue = info.queue === null ? [] : (["coalesce"] as const);
   const fields = {
     cron: wordField("Cron pattern", { initial: info.cron ?? "", hint: "For example 0 3 * * *." }),
@@ -20,17 +17,13 @@ export function EditSchedule({ info }: { info: ScheduleInfo }) {
       initial: info.timeZone ?? "",
       hint: "Of the pattern; UTC if empty.",
     }),
-    ...(hasIntervals && {
-      everyMs: durationField("Every", {
-        initial: initialDuration(info.everyMs),
-        hint: "Instead of a pattern, such as 90s.",
-      }),
+    everyMs: durationField("Every", {
+      initial: initialDuration(info.everyMs),
+      hint: "Instead of a pattern, such as 90s.",
     }),
-    ...(hasOverlap && {
-      overlap: choiceField("Overlap", ["allow", "skip", ...ofQueue], {
-        initial: info.overlap ?? "allow",
-        hint: "Whether it fires while its last run is unfinished, or with coalesce has not begun.",
-      }),
+    overlap: choiceField("Overlap", ["allow", "skip", ...ofQueue], {
+      initial: info.overlap ?? "allow",
+      hint: "Whether it fires while its last run is unfinished, or with coalesce has not begun.",
     }),
   };
   return (

@@ -72,7 +72,7 @@ function useHolder(task: Partial<ListedTask>, connections: readonly QueueWorker[
   const unconnected = withoutConnection[holder];
   const connection = unconnected ? undefined : connections.find((each) => each.holder === holder);
   const sinceMs = leasedAtMs ?? startedAtMs;
-  // Below feature level 4 a lease has no name, so any worker of its connection may hold it.
+  // A lease in data of version 0.6.0 has no name, so any worker of its connection may hold it.
   const name = leasedAtMs === undefined ? connection?.name : worker;
   const place = connection && `${connectionText({ ...connection, name })} · at ${connection.node}`;
   return {

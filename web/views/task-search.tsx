@@ -5,7 +5,7 @@
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { href } from "../address.ts";
 import { errorText } from "../http.ts";
-import { useClock, useFeature } from "../node-context.ts";
+import { useClock } from "../node-context.ts";
 import { Empty, Notice } from "../parts/layout.tsx";
 import { Pager } from "../parts/table.tsx";
 import { State, Time } from "../parts/value.tsx";
@@ -41,7 +41,6 @@ interface SearchProps {
 export function TaskSearch({ stats, query }: SearchProps) {
   const { queue, state, match, after } = query;
   const [{ phase, tasks, next, named, progress, startedAtMs, error }, stop] = useSearch(query);
-  const canReviveMatches = useFeature("taskSearch");
   const isDead = state === "dead";
   const found = counted(tasks.length, isDead ? "dead task" : "task");
   const deadFirst = tasks.toSorted(
@@ -87,7 +86,7 @@ export function TaskSearch({ stats, query }: SearchProps) {
       ))}
       {tasks.length > 0 && (
         <TaskTable stats={stats} state={state} tasks={deadFirst}>
-          {canReviveMatches && <ReviveMatching queue={queue} match={match} />}
+          <ReviveMatching queue={queue} match={match} />
         </TaskTable>
       )}
       {phase === "ended" && isSearchable(query) && tasks.length + named.length === 0 && (
@@ -119,7 +118,6 @@ function useSearch(query: TaskQuery): [search: Search, stop: () => void] {
     progress: 0,
   });
   const running = useRef<AbortController | undefined>(undefined);
-  const hasKeys = useFeature("taskKeys");
   const nowMs = useClock();
   const change = (changes: Partial<Search>) => setSearch((before) => ({ ...before, ...changes }));
   const run = async (): Promise<void> => {
@@ -130,7 +128,7 @@ function useSearch(query: TaskQuery): [search: Search, stop: () => void] {
     const startedAtMs = nowMs();
     change({ phase: "running", progress: 0, error: undefined, ...(!isRepeat && { startedAtMs }) });
     try {
-      change({ named: await loadNamed(query, hasKeys, signal) });
+      change({ named: await loadNamed(query, signal) });
       if (!isSearchable(query)) return change({ startedAtMs, phase: "ended" });
       const progressAt = await loadProgress(query, signal);
       const page = await loadNewest(query, signal, (soFar) =>

@@ -1,27 +1,22 @@
 /** `truba member list`: the members of a cluster, as a table or as JSON. */
 import { itemsIn } from "../../client/resp/resp-responses.ts";
-import type { ClusterMemberStatus } from "../../protocol/heartbeat.ts";
-import { RespError } from "../../protocol/resp/resp-reply.ts";
-import { failureOf } from "./node-commands.ts";
+import type { MemberStatus } from "../../protocol/cluster-status.ts";
+import { replyTo } from "./node-commands.ts";
 import { jsonLine, numberColumns, tableText } from "../output.ts";
 import type { NodeFlags } from "../connection-flags.ts";
-import { askNode } from "../node-link.ts";
 
 /** Works without a majority, because the node replies from memory. */
 export async function runMemberList(flags: NodeFlags): Promise<void> {
-  const replies = await askNode(flags, [["TRUBA.NODES"], ["TRUBA.MEMBERS"]]);
-  if (replies[0] instanceof RespError) throw failureOf(replies[0], flags);
-  // Version 0.4.0 knows only TRUBA.NODES.
-  const members = itemsIn(replies.findLast(Array.isArray)) as ClusterMemberStatus[];
+  const members = itemsIn(await replyTo(["TRUBA.MEMBERS"], flags)) as MemberStatus[];
   process.stdout.write(flags.json ? jsonLine({ members }) : membersText(members));
 }
 
-function membersText(members: readonly ClusterMemberStatus[]): string {
+function membersText(members: readonly MemberStatus[]): string {
   return tableText(
     ["name", "id", "address", "role", "votes", ...numberColumns("lag"), "version", "state"],
     members.map((member) => [
       member.name,
-      String(member.id ?? "-"),
+      String(member.id),
       member.address || "-",
       member.up ? member.role : "-",
       member.votes ? "yes" : "no",
@@ -32,7 +27,7 @@ function membersText(members: readonly ClusterMemberStatus[]): string {
   );
 }
 
-function stateText({ up, health = up ? "healthy" : "down", removal }: ClusterMemberStatus): string {
+function stateText({ health, removal }: MemberStatus): string {
   if (removal === undefined) return health === "healthy" ? "up" : health;
   return `${health === "healthy" ? "" : `${health}, `}leaving: ${removal}`;
 }

@@ -8,7 +8,8 @@
 import { errorText, errorTable } from "../../base/errors.ts";
 import { codeOf, itemsIn, responseIn } from "../../client/resp/resp-responses.ts";
 import type { Removal } from "../../cluster/cluster-view.ts";
-import type { ClusterMemberStatus, Heartbeat } from "../../protocol/heartbeat.ts";
+import type { MemberStatus } from "../../protocol/cluster-status.ts";
+import type { Heartbeat } from "../../protocol/heartbeat.ts";
 import { RespError, type RespReply } from "../../protocol/resp/resp-reply.ts";
 import { CommandFailure } from "../command-failure.ts";
 import { failureOf } from "./node-commands.ts";
@@ -27,7 +28,7 @@ export interface RemovalParts {
 /** The member list as reported by one node. */
 interface MemberView {
   readonly address: string;
-  readonly members: readonly ClusterMemberStatus[];
+  readonly members: readonly MemberStatus[];
 }
 
 /**
@@ -130,14 +131,14 @@ export class MemberRemoval {
     // A different cluster would not list the member either, which would look like success.
     if (clusterId !== this.#clusterId)
       throw new CommandFailure(`the node at ${address} belongs to another cluster`);
-    return { address, members: itemsIn(replies.at(-1)) as ClusterMemberStatus[] };
+    return { address, members: itemsIn(replies.at(-1)) as MemberStatus[] };
   }
 
   /**
    * Adds the addresses of running members. The leaving one goes last, as it disconnects clients.
    */
   #learnAddresses({ address, members }: MemberView): void {
-    const isLeaving = ({ id }: ClusterMemberStatus): boolean => id === this.id;
+    const isLeaving = ({ id }: MemberStatus): boolean => id === this.id;
     const others = members.filter((each) => each.up && !each.self && !isLeaving(each));
     const learned = others.map((each) => each.address).filter((each) => each !== "");
     this.addresses = [...new Set([...this.addresses, ...learned])];

@@ -1,8 +1,8 @@
 /** `truba where` and `truba set`, and helpers for sending a single command to a running node. */
 import { shown } from "../../base/shown-value.ts";
-import { responseIn } from "../../client/resp/resp-responses.ts";
+import { itemsIn, responseIn } from "../../client/resp/resp-responses.ts";
 import type { Heartbeat, KeyPlace, ListedNode } from "../../protocol/heartbeat.ts";
-import { saysUnknownCommand, saysFixedSetting } from "../../protocol/matched-texts.ts";
+import { saysUnknownCommand } from "../../protocol/matched-texts.ts";
 import { RespError, type RespReply } from "../../protocol/resp/resp-reply.ts";
 import { factorWarning } from "../../server/status/voter-warnings.ts";
 import { badUsage, CommandFailure } from "../command-failure.ts";
@@ -63,18 +63,12 @@ export async function runSet(setting: string, value: string, options: NodeFlags)
   }
   const commands = [["CONFIG", "SET", setting, value], ["HEARTBEAT"], ["TRUBA.NODES"]];
   const replies = await askNode(options, commands);
-  // Version 0.3.0 does not support TRUBA.NODES, so an error in the last reply is ignored.
-  const refusal = replies.slice(0, -1).find((reply) => reply instanceof RespError);
-  // Older versions reject an unknown setting by claiming that it is only read at startup.
-  if (setting === "placement" && refusal !== undefined && saysFixedSetting(refusal.text))
-    throw new CommandFailure(
-      `the node at ${options.address} does not support this setting; upgrade it first`,
-    );
+  const refusal = replies.find((reply) => reply instanceof RespError);
   if (refusal !== undefined) throw failureOf(refusal, options);
   process.stdout.write(`${setting} is now ${value}\n`);
-  const [heartbeat = null, members] = replies.slice(-2);
+  const [, heartbeat = null, members] = replies;
   const { replicationFactor, placement } = responseIn(heartbeat) as Heartbeat;
-  const membersCount = Array.isArray(members) ? members.length : 1;
+  const membersCount = itemsIn(members).length;
   // The heartbeat of a node with no replica of partition 0 may not show the change yet.
   const factor = setting === "placement" ? replicationFactor : Number(value);
   const isSpread = setting === "placement" ? value === "spread" : placement !== undefined;

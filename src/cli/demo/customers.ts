@@ -14,7 +14,7 @@ const mailErrors = [
 const pick = (list: readonly string[]) => list[Math.floor(Math.random() * list.length)] ?? "";
 
 /** Simulates visit number `count`, from 0. Each kind of failure occurs in the first few visits. */
-export async function visit({ db, services, named }: Shop, count: number): Promise<void> {
+export async function visit({ db, services }: Shop, count: number): Promise<void> {
   const every = (period: number, first: number): boolean => count % period === first;
   // Visits are more than 100 ms apart, so these numbers stay unique across restarts.
   const number = Math.floor(Date.now() / 100) % 10_000_000;
@@ -28,7 +28,7 @@ export async function visit({ db, services, named }: Shop, count: number): Promi
   if (every(23, 3)) services.fail(`charge ${id}`, 1, new FatalError("the card was declined"));
   if (count < 3 || every(61, 0)) services.fail(receipt.subject, 3, new Error(pick(mailErrors)));
   await db.workflows(order).start(purchase, { id });
-  await db.queue(emails).push(receipt, { ...named("receipt"), expiry: "10m" });
+  await db.queue(emails).push(receipt, { name: "receipt", expiry: "10m" });
 
   if (every(200, 0)) {
     services.fail(`remind ${customer}`, 3, new Error("push.example.com answered 502"));
@@ -37,11 +37,9 @@ export async function visit({ db, services, named }: Shop, count: number): Promi
   if (every(10, 1)) await db.sessions(cart).start(purchase, { after: "30s" });
   if (every(5, 0)) {
     const letter = { to: customer, subject: `How was your ${purchase.item}?` };
-    await db
-      .queue(reminders)
-      .push(letter, { ...named("review-request"), delay: "2m", expiry: "10m" });
+    await db.queue(reminders).push(letter, { name: "review-request", delay: "2m", expiry: "10m" });
   }
-  if (every(40, 1)) await db.queue(returns).push(purchase, { ...named("refund"), expiry: "10m" });
+  if (every(40, 1)) await db.queue(returns).push(purchase, { name: "refund", expiry: "10m" });
 }
 
 export function changeOffer(db: Truba): Promise<unknown> {

@@ -6,8 +6,6 @@ import type { Truba } from "../../index.ts";
 export interface Shop {
   readonly db: Truba;
   readonly services: Services;
-  /** The option that names a task, if the cluster's feature level has it. */
-  readonly named: (name: string) => { name?: string };
 }
 
 const outagesMaxCount = 1_000;

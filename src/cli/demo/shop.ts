@@ -1,6 +1,6 @@
 /** The shop of `truba dev --demo`. It uses the library as any application does. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { connect, type Truba, TrubaError } from "../../index.ts";
+import { connect, type Truba } from "../../index.ts";
 import { changeOffer, visit } from "./customers.ts";
 import { cart, emails, order, payout, reminders, reports, returns } from "./definitions.ts";
 import { payGrowers, startPayout } from "./payouts.ts";
@@ -25,7 +25,7 @@ export async function openShop(
   { token, onError }: ShopOptions,
 ): Promise<() => Promise<void>> {
   const db = await connect(addresses, { name: "shop", ...(token !== undefined && { token }) });
-  const isCurrent = await setUp(db).catch(async (error: unknown) => {
+  await setUp(db).catch(async (error: unknown) => {
     await db.close();
     throw error;
   });
@@ -38,17 +38,14 @@ export async function openShop(
       await sleep(typeof pause === "number" ? pause : pause(count), undefined, { ref: false });
     }
   };
-  const named = (name: string) => (isCurrent ? { name } : {});
-  const shop = { db, services: new Services(), named };
+  const shop = { db, services: new Services() };
   // A worker stops when its queue is deleted, so recreate the queues and restart the workers.
   for (const start of workers(shop)) void repeat(2_000, () => start().finished());
   void repeat(10_000, () => createQueues(db));
   void repeat(betweenVisits, (count) => visit(shop, count));
   void repeat(betweenOffers, () => changeOffer(db));
-  if (isCurrent) {
-    void repeat(2_000, () => payGrowers(shop).finished());
-    void repeat(60_000, (count) => startPayout(shop, count));
-  }
+  void repeat(2_000, () => payGrowers(shop).finished());
+  void repeat(60_000, (count) => startPayout(shop, count));
   void repeat(30_000, () => dropOldFailures(db));
   return () => {
     closing.abort();
@@ -56,8 +53,7 @@ export async function openShop(
   };
 }
 
-/** Resolves with false on the data of an older version, whose level has no task names or maps. */
-async function setUp(db: Truba): Promise<boolean> {
+async function setUp(db: Truba): Promise<void> {
   await createQueues(db);
   await db.sessions(cart).create({ alter: true });
   const { schedules } = db.queue(reports);
@@ -66,17 +62,11 @@ async function setUp(db: Truba): Promise<boolean> {
   await schedules.run("sales");
   const standing = { customer: "cafe@example.com", item: "lemon", quantity: 5 };
   await db.workflows(order).schedules.create("standing-order", standing, { cron: "* * * * *" });
-  try {
-    await schedules.create(
-      "stock",
-      { title: "Stock" },
-      { name: "stock-report", every: "90s", overlap: "skip" },
-    );
-    return true;
-  } catch (error) {
-    if (error instanceof TrubaError && error.code === "NOTSUPPORTED") return false;
-    throw error;
-  }
+  await schedules.create(
+    "stock",
+    { title: "Stock" },
+    { name: "stock-report", every: "90s", overlap: "skip" },
+  );
 }
 
 async function createQueues(db: Truba): Promise<void> {

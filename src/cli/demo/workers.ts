@@ -7,7 +7,7 @@ import type { Services, Shop } from "./services.ts";
 const quiet = { concurrency: 16, backoff: { first: 200, max: 5_000 }, onError: () => {} };
 
 /** Returns functions that each start one worker. */
-export function workers({ db, services, named }: Shop): (() => Pick<Worker<never>, "finished">)[] {
+export function workers({ db, services }: Shop): (() => Pick<Worker<never>, "finished">)[] {
   return [
     () => fulfilOrders(db, services),
     () =>
@@ -20,7 +20,7 @@ export function workers({ db, services, named }: Shop): (() => Pick<Worker<never
       db
         .queue(reminders)
         .work({ ...quiet, name: "reminder" }, ({ value }) =>
-          db.queue(emails).push(value, { ...named("review-request"), expiry: "10m" }),
+          db.queue(emails).push(value, { name: "review-request", expiry: "10m" }),
         ),
     () =>
       db.queue(reports).work({ ...quiet, name: "reporter", concurrency: 2 }, async (task) => {

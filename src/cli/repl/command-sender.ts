@@ -5,7 +5,6 @@
  * cluster, record and queue commands go to the leader of their partition.
  */
 import type { TrubaError } from "../../base/errors.ts";
-import { type Feature, supports } from "../../base/feature-level.ts";
 import { pause } from "../../base/time/pause.ts";
 import { isTriedAgain } from "../../client/caller.ts";
 import { Failover, type FailoverOptions } from "../../client/resp/failover.ts";
@@ -93,8 +92,6 @@ export class CommandSender {
   #triedAll = false;
   /** The error text, if a node of another cluster responded in the last such round. */
   #foreignClusterError: string | undefined;
-  /** The feature level of the last heartbeat. It stays known during a failover. */
-  #level: number | undefined;
   /** The links read this at each heartbeat, so a command can raise `silentBeats` while it runs. */
   readonly #patience: Omit<SenderTimeouts, "silentBeats"> & { silentBeats: number };
 
@@ -110,13 +107,11 @@ export class CommandSender {
       connected: (link) => {
         this.#triedAll = false;
         this.#foreignClusterError = undefined;
-        this.#level = link.heartbeat?.level;
         news.connected(link);
         this.#leaders.follow(link);
         settle(link.heartbeatError);
       },
       beat: (link) => {
-        this.#level = link.heartbeat?.level;
         news.beat(link);
         this.#leaders.follow(link);
       },
@@ -134,10 +129,6 @@ export class CommandSender {
       changed: () => this.#wake?.(),
       lost: (link) => this.#hangUp(link),
     });
-  }
-
-  supports(feature: Feature): boolean {
-    return supports(this.#level, feature);
   }
 
   /** Runs a command on any reachable node, one at a time. Rejects with {@link NoReplyError}. */

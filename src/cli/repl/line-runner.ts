@@ -69,7 +69,7 @@ export class LineRunner {
 
   #send(typed: TypedRequest, signal: AbortSignal): Promise<RespReply> {
     if (typed.verb === "workflow.list") return sendRunList(this.#client, typed, signal);
-    return typed.verb === "workflow.retry" && this.#operator && this.#client.supports("exactRetry")
+    return typed.verb === "workflow.retry" && this.#operator
       ? sendReviewed(this.#client, typed, this.#operator, signal)
       : this.#client.call(typed, signal);
   }

@@ -46,13 +46,12 @@ export async function choicesAfter(
   sender: CommandSender,
   { code, text }: RespError,
 ): Promise<string | undefined> {
-  const advice = code === "RUNSTATE" && sender.supports("exactRetry") ? adviceIn(text) : undefined;
+  const advice = code === "RUNSTATE" ? adviceIn(text) : undefined;
   if (advice?.isChoice !== true) return undefined;
   const { workflow, id } = advice.run;
   const previewOf = async (request: ChoiceRequest): Promise<DryRun | string> => {
     const reply = await sender.ask(["WORKFLOW.DRYRUN", workflow, id, ...wordsOf(request)]);
-    if (!(reply instanceof RespError)) return responseIn(reply) as DryRun;
-    return "cancel" in request ? "this node cannot list what it would undo" : reply.text;
+    return reply instanceof RespError ? reply.text : (responseIn(reply) as DryRun);
   };
   try {
     const reply = await sender.ask(["WORKFLOW.GET", workflow, id]);

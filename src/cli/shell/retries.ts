@@ -59,7 +59,7 @@ export class Retries {
   #isReviewed(): boolean {
     const { yes = false, json = false } = this.#flags;
     const isTerminal = process.stdin.isTTY && process.stdout.isTTY && process.stderr.isTTY;
-    return isTerminal && !yes && !json && this.#sender.supports("exactRetry");
+    return isTerminal && !yes && !json;
   }
 
   /** The list is complete before the first retry, so a run that fails again is retried only once. */

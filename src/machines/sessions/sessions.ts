@@ -145,17 +145,12 @@ export class SessionMachine implements TimedMachine, Holder {
   }
 
   /** The due sessions of all kinds with this name, even if a full partition holds them back. */
-  backlogOf(
-    kind: string,
-    nowMs: number,
-  ): { due: number; overdueMs: number; needNewerWorker: number } {
-    const backlog = { due: 0, overdueMs: 0, needNewerWorker: 0 };
+  backlogOf(kind: string, nowMs: number): { due: number; overdueMs: number } {
+    const backlog = { due: 0, overdueMs: 0 };
     for (const number of this.#kinds.numbersOf(kind))
-      for (const { order, needsRules3 } of this.#index.lanesOf(number)) {
+      for (const { order } of this.#index.lanesOf(number)) {
         backlog.due += order.countUpTo(nowMs);
         backlog.overdueMs = Math.max(backlog.overdueMs, nowMs - order.first());
-        if (needsRules3)
-          backlog.needNewerWorker += order.countUpTo(nowMs - limits.newerWorkerWarningMs);
       }
     return backlog;
   }

@@ -1,12 +1,11 @@
 /** Explains why a run that has been due for a while makes no progress. */
 import { limits } from "../../base/limits.ts";
 import { type HistoryEvent, labelOfCall } from "../../protocol/workflow-history.ts";
-import { newerWorkerAdvice } from "../../protocol/workflow-names.ts";
 import { isFinished } from "../../protocol/verbs/workflow-fields.ts";
 import { CallGraph } from "./retry/call-graph.ts";
 import { eventsOf } from "./run-calls.ts";
 import type { RunRow } from "./run-row.ts";
-import { type RunTables, hasFeature, sessionOf } from "./run-tables.ts";
+import { type RunTables, sessionOf } from "./run-tables.ts";
 import type { HistoryReads } from "./shown/history-reads.ts";
 
 const freeWorkerAdvice =
@@ -21,14 +20,9 @@ export function overdueWarnings(
 ): string[] {
   if (isFinished(run)) return [];
   const { state, dueAtMs } = sessionOf(tables, run);
-  if (state !== "stored" || dueAtMs > nowMs - limits.newerWorkerWarningMs) return [];
-  const stop = hasFeature(tables, "boundedCancel")
-    ? pendingStop(tables, histories, run, nowMs)
-    : undefined;
-  return [
-    ...(run.extension.needsRules3 ? [`the run waits for ${newerWorkerAdvice}`] : []),
-    ...(stop === undefined ? [] : [`${stop} waits for ${freeWorkerAdvice}`]),
-  ];
+  if (state !== "stored" || dueAtMs > nowMs - limits.overdueStopWarningMs) return [];
+  const stop = pendingStop(tables, histories, run, nowMs);
+  return stop === undefined ? [] : [`${stop} waits for ${freeWorkerAdvice}`];
 }
 
 function pendingStop(

@@ -41,7 +41,7 @@ export const statusQueries = {
   "queues.rank": ({ stack }: Partition, input: { search: QueueSearch; nowMs: number }) =>
     stack.queues.rank(input.search, input.nowMs),
 
-  /** Has its own name, because an older host does not know the filters and sorts by health. */
+  /** The name under which version 0.8.0 sends a search by health. */
   "queues.rankByHealth": ({ stack }: Partition, input: { search: QueueSearch; nowMs: number }) =>
     stack.queues.rank(input.search, input.nowMs),
 
@@ -91,7 +91,7 @@ export function workflowsIn({ stack }: Partition, nowMs: number): WorkflowStatus
   return stack.workflows.reads.definitions().map((info) => {
     const { workflow, running, waiting, blocked, failed, done, cancelled } = info;
     const kind = kindOfWorkflow(workflow);
-    const { due, overdueMs, needNewerWorker } = stack.sessions.backlogOf(kind, nowMs);
+    const { due, overdueMs } = stack.sessions.backlogOf(kind, nowMs);
     const longStep = running > due ? longStepIn(stack, workflow, nowMs) : undefined;
     return {
       workflow,
@@ -103,7 +103,6 @@ export function workflowsIn({ stack }: Partition, nowMs: number): WorkflowStatus
       cancelled,
       due,
       overdueMs,
-      ...(needNewerWorker > 0 && { needNewerWorker }),
       ...(longStep && { longStep }),
     };
   });

@@ -66,8 +66,6 @@ function summedWorkflows(parts: readonly WorkflowStatus[]): readonly WorkflowSta
     const before = sums.get(part.workflow);
     const sum = { ...part, overdueMs: Math.max(part.overdueMs, before?.overdueMs ?? 0) };
     for (const name of [...runStates, "due"] as const) sum[name] += before?.[name] ?? 0;
-    if (before?.needNewerWorker !== undefined)
-      sum.needNewerWorker = before.needNewerWorker + (part.needNewerWorker ?? 0);
     if (before?.longStep !== undefined && before.longStep.runMs > (part.longStep?.runMs ?? 0))
       sum.longStep = before.longStep;
     sums.set(part.workflow, sum);

@@ -14,10 +14,8 @@ export async function searchQueues(
 ): Promise<FoundQueues> {
   const { node } = context;
   const nowMs = node.requests.logTimeMs;
-  const isByHealth =
-    search.only === "troubled" || search.sort === "wait" || search.sort === "trouble";
   const rankings = await askPartitions(context, node.routes, (route, options) =>
-    route.query(isByHealth ? "queues.rankByHealth" : "queues.rank", { search, nowMs }, options),
+    route.query("queues.rank", { search, nowMs }, options),
   );
   const { start, end } = pageOf(search);
   const ranked = rankings.flatMap(({ first }) => first).sort(comparatorOf(search));

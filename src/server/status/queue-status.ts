@@ -1,5 +1,4 @@
 /** A queue's activity, groups and workers, and all running tasks, from any node and without a majority. */
-import { supports } from "../../base/feature-level.ts";
 import { limits } from "../../base/limits.ts";
 import { present } from "../../base/present.ts";
 import { delay } from "../../base/time/clock.ts";
@@ -130,10 +129,7 @@ async function waitForReports(
   endMs = clock.monotonicMs() + limits.workerReportsWaitMaxMs,
 ): Promise<void> {
   const isAwaited = (known: KnownNode): boolean =>
-    !known.isSelf &&
-    known.isUp &&
-    supports(known.maxLevel, "workerLists") &&
-    queues.some((queue) => !reportedBy(known, queue));
+    !known.isSelf && known.isUp && queues.some((queue) => !reportedBy(known, queue));
   while (node.cluster.nodes().some(isAwaited) && clock.monotonicMs() < endMs)
     await delay(clock, checkEveryMs);
 }
@@ -143,8 +139,8 @@ function reportedBy({ isUp, workers }: KnownNode, queue: string): WorkerList | u
 }
 
 /**
- * Resolves with `undefined` if the partition does not respond, or its host's version lacks the
- * query. The default queue reads as `empty` until its first push.
+ * Resolves with `undefined` if the partition does not respond. The default queue reads as `empty`
+ * until its first push.
  */
 async function askQueue<Answer>(
   context: ServerContext,

@@ -1,6 +1,6 @@
 /** Warnings about a cluster that tolerates fewer failures than its size suggests. Pure. */
 import type { KnownNode, Placement } from "../../cluster/cluster-view.ts";
-import type { ClusterMemberStatus } from "../../protocol/heartbeat.ts";
+import type { MemberStatus } from "../../protocol/cluster-status.ts";
 
 type Member = Pick<KnownNode, "name" | "isUp" | "votes" | "removal">;
 
@@ -36,7 +36,7 @@ export function factorWarning(
 }
 
 /** Status also reports the loss of an even factor's extra voter, which the heartbeat ignores. */
-export function downVotersWarning(members: readonly ClusterMemberStatus[]): string | undefined {
+export function downVotersWarning(members: readonly MemberStatus[]): string | undefined {
   const down = members.filter(({ votes, up }) => votes && !up).map(({ name }) => name);
   return down.length === 0 ? undefined : downText(down);
 }

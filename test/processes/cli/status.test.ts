@@ -2,11 +2,12 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import * as fs from "node:fs";
-import { createServer } from "node:net";
+import { createConnection, createServer } from "node:net";
 import type { Socket } from "node:net";
 import { join } from "node:path";
 import { after, before, suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";
+import { version } from "../../../src/base/version.ts";
 import { connect } from "../../../src/embedded/connect.ts";
 import { main } from "../../support/build.ts";
 import { eventually } from "../../support/checks.ts";
@@ -171,6 +172,31 @@ suite("truba status", { skip: notBuilt }, () => {
       }
     });
   }
+
+  test("status names the version of a node that is too old, and the remedy", async () => {
+    // Version 0.7.0 has every command but TRUBA.WORK.
+    const old = createServer((socket) => {
+      const node = createConnection(server.port, "127.0.0.1");
+      for (const [from, to, word, replacement] of [
+        [socket, node, "TRUBA.WORK", "TRUBA.NONE"],
+        [node, socket, `truba_version:${version}`, "truba_version:0.7.0"],
+      ] as const) {
+        from
+          .setEncoding("latin1")
+          .on("error", () => {})
+          .on("close", () => to.destroy());
+        from.on("data", (text: string) => to.write(text.replace(word, replacement), "latin1"));
+      }
+    });
+    await once(old.listen(0, "127.0.0.1"), "listening");
+    try {
+      const { code, stderr } = await run(["status", "-a", `127.0.0.1:${portOf(old.address())}`]);
+      assert.equal(code, 1, stderr);
+      assert.match(stderr, /runs Truba 0\.7\.0, but this command needs 0\.8\.0 or newer; upgrade/);
+    } finally {
+      old.close();
+    }
+  });
 
   test("status rejects a malformed address with exit code 2", async () => {
     const { code, stderr } = await run(["status", "--address", "nowhere"]);

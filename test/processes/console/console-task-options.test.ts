@@ -1,13 +1,11 @@
-/** Holders, names, losses, deaths, priorities and intervals in the console, and its forms below level 4. */
+/** Holders, names, losses, deaths, priorities and intervals in the console. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";
-import { connect, json, queue, session, workflow } from "../../../src/index.ts";
-import { TestNode } from "../../client/test-node.ts";
-import { eventually } from "../../support/checks.ts";
+import { json, queue, session, workflow } from "../../../src/index.ts";
 import { checkPage, noChromium } from "../../support/processes/chromium.ts";
-import { ConsolePage, markup, sharedConsole } from "../../support/processes/console.ts";
+import { type ConsolePage, markup, sharedConsole } from "../../support/processes/console.ts";
 import { notBuilt } from "../../support/processes/program.ts";
 
 const hold = (_: unknown, { signal }: { signal: AbortSignal }) =>
@@ -141,32 +139,5 @@ suite("the options of tasks in the console", { skip: notBuilt || noChromium }, (
       await ui.link(/^(task|session|run) /).click();
       await ui.sees(/at \d{4}-/);
     }
-  });
-
-  test("below feature level 4 the forms work, and a task shows the workers of its connection", async () => {
-    await using node = await TestNode.start({ maxLevel: 3 });
-    await using db = await connect(node.address);
-    const jobs = db.queue("old");
-    await jobs.create();
-    await jobs.schedules.create("sync", "x", { cron: "0 3 1 1 *" });
-    const browser = must(shared.ui.page.context().browser() ?? undefined);
-    await using ui = await ConsolePage.open(
-      browser,
-      `${await node.httpUrl()}/#/queues/old?state=settings`,
-    );
-    await ui.button("Edit the settings").click();
-    assert.equal(await ui.page.getByText(/Max losses|onDead|Add priorities/).count(), 0);
-    await ui.submit("Save", { Lease: "1h" });
-    await ui.reports("Saved the settings");
-    await ui.button("Push a task").click();
-    await ui.submit("Push", { Payload: "x" });
-    jobs.work({ name: "mailer", onError() {} }, hold);
-    await eventually(async () => (await jobs.count()).leased === 1);
-    await ui.switchTo("queues/old?state=leased");
-    await ui.sees("Held by mailer");
-    await ui.switchTo("schedules/queue/old/sync");
-    await ui.button("Edit").click();
-    await ui.submit("Save", { "Cron pattern": "0 4 1 1 *" });
-    await ui.sees("0 4 1 1 *");
   });
 });

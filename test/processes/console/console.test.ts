@@ -6,13 +6,8 @@ import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { after, before, suite, test } from "node:test";
 import type { Browser } from "playwright-core";
-import { SystemClock } from "../../../src/base/time/system-clock.ts";
 import { connect, open, workflow } from "../../../src/index.ts";
-import { detached } from "../../../src/machines/owner.ts";
-import { HttpPort } from "../../../src/server/http/http-port.ts";
 import { matchesPath } from "../../../src/server/http/route.ts";
-import { openNode, stopNode } from "../../support/node-builder.ts";
-import { serverContext } from "../../server/ports.ts";
 import { eventually } from "../../support/checks.ts";
 import { checkPage, launch, noChromium, overflowOf } from "../../support/processes/chromium.ts";
 import { ProcessCluster } from "../../support/processes/cluster.ts";
@@ -158,54 +153,6 @@ suite("the console", { skip: notBuilt || noChromium }, () => {
       await signIn(token);
       await ui.loaded();
     }
-  });
-
-  test("at feature level 2, tasks can be pushed, found and revived, and nothing newer is offered", async () => {
-    const node = await openNode({ maxLevel: 2 });
-    const context = serverContext(node, new SystemClock());
-    const http = new HttpPort({
-      context,
-      access: context.access,
-      origins: [],
-      processMetrics: false,
-    });
-    await using _node = { [Symbol.asyncDispose]: () => http.close().then(() => stopNode(node)) };
-    const { port } = await http.listen({ host: "127.0.0.1", port: 0 });
-    await using ui = await ConsolePage.open(
-      browser,
-      `http://127.0.0.1:${port}/#/queues/default?state=settings`,
-    );
-    await ui.button("Push a task").click();
-    const text = await ui.page.locator("main").innerText();
-    assert.doesNotMatch(text.replace("0 done, 0 failed, 0 dead", ""), /done|key/i);
-    await ui.submit("Push", { Payload: "order 7" });
-    await ui.reports("Pushed task");
-    const [queue, options] = ["default", { owner: detached }];
-    const { tasks } = await node.requests.call("queue.pop", { queue }, options);
-    const leases = tasks.map(({ task, lease }) => ({ task, lease }));
-    await node.requests.call("queue.nack", { queue, leases, dead: true }, options);
-    for (const query of ["state=dead", "match=order"]) {
-      await ui.switchTo(`queues/default?${query}`);
-      await ui.page.getByLabel("Select task").check();
-    }
-    assert.equal(await ui.button("Revive all that match").count(), 0);
-    await ui.button("Revive selected").click();
-    await ui.reports("Revived 1 task.");
-
-    await node.requests.call("workflow.start", { workflow: "w", id: "7", create: true }, options);
-    const { sessions } = await node.requests.call(
-      "session.take",
-      { kinds: ["workflow w"] },
-      options,
-    );
-    const end = { seen: 0, next: "failed", data: '{"name":"Error","message":"no"}' } as const;
-    for (const { session, epoch } of sessions)
-      await node.requests.call("workflow.turn", { session, epoch, ...end }, options);
-    await ui.switchTo("workflows/w/7");
-    await ui.button("Retry").click();
-    await ui.reports("Retrying the run 7.");
-    await ui.button("Cancel").click();
-    assert.doesNotMatch(await ui.page.getByRole("dialog").innerText(), /grace/i);
   });
 
   test("the overview links to the reason why a handler is paused", async () => {

@@ -7,7 +7,6 @@ import { suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";
 import { connect } from "../../../src/embedded/connect.ts";
 import { handlerSecret } from "../../support/processes/delivering-nodes.ts";
-import { assertInfoMatchesStatus } from "../../support/processes/older-status.ts";
 import { handlerRounds } from "../../long/handlers/handler-rounds.ts";
 import { eventually } from "../../support/checks.ts";
 import {
@@ -56,7 +55,8 @@ suite("handlers over HTTP", { skip: notBuilt }, () => {
     const { stdout: status } = await run(["status", "--address", node.address]);
     assert.match(status, /Due sessions:? +kind report: 1 not taken, the oldest for \d+ s/);
     assert.match(status, /Handler:? +kind checkout: up, 3 requests, 0 failed/);
-    await assertInfoMatchesStatus(node.address);
+    const { info } = JSON.parse((await run(["status", "--json", "-a", node.address])).stdout);
+    assert.equal(info.truba_handler0, "state=up,requests=3,failures=0,kind=checkout");
     const { url } = node;
     const metrics = await (await fetch(`${url}/metrics`)).text();
     assert.match(metrics, /^truba_sessions_due\{kind="report"\} 1$/m);

@@ -51,11 +51,9 @@ async function handleUntilKilled(
   isEarly: boolean,
 ): Promise<void> {
   const fixture = join(import.meta.dirname, "../../support/processes/session-handlers.ts");
-  const child = spawn(
-    process.execPath,
-    [fixture, directory, log, String(random.u32())],
-    { stdio: ["ignore", "pipe", "inherit"] },
-  );
+  const child = spawn(process.execPath, [fixture, directory, log, String(random.u32())], {
+    stdio: ["ignore", "pipe", "inherit"],
+  });
   const ended = once(child, "close");
   await Promise.race([once(child.stdout, "data"), ended]);
   assert.equal(child.exitCode, null, "the process that handles sessions has ended by itself");

@@ -13,7 +13,7 @@ import { placementAdvice, placementStatus } from "../../../src/server/status/pla
 function clusterOf(nodesCount: number, replicationFactor = 3, placement: Placement = "spread") {
   const nodes = Array.from({ length: nodesCount }, (_, node): KnownNode => {
     const name = String.fromCodePoint(97 + node);
-    const build = { version: "", maxLevel: 2, address: undefined, http: undefined };
+    const build = { version: "", maxLevel: 6, address: undefined, http: undefined };
     const state = { isSelf: false, isUp: true, votes: true, term: 1, lag: 0 };
     return { node, name, source: name, role: "follower", ...build, ...state };
   });

@@ -6,10 +6,8 @@ import { createReadStream, createWriteStream, statSync } from "node:fs";
 import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { TrubaError } from "../../../base/errors.ts";
-import { supports } from "../../../base/feature-level.ts";
 import { limits } from "../../../base/limits.ts";
 import { present } from "../../../base/present.ts";
-import { notSupported } from "../../../client/older-server.ts";
 import { CommandFailure, badUsage } from "../../command-failure.ts";
 import type { NodeFlags } from "../../connection-flags.ts";
 import { joinFolder } from "../../folder-connection.ts";
@@ -80,11 +78,9 @@ async function checkFile(path: string, name: string): Promise<ImportPlan> {
 }
 
 async function checkTarget(client: NodeClient, plan: ImportPlan, flags: NodeFlags): Promise<void> {
-  const { caller } = client;
-  if (!supports(caller.channel.level, "taskDeaths")) throw notSupported("taskDeaths", "an import");
   // A node on PostgreSQL refuses documents, unless it is set up for them.
   if (plan.counts.has("document"))
-    await caller.call("doc.put", { document: "default", value: "{}", dryRun: true });
+    await client.caller.call("doc.put", { document: "default", value: "{}", dryRun: true });
   const held = await heldData(client);
   if (held === undefined) return;
   throw new CommandFailure(

@@ -5,30 +5,33 @@ import { targetText } from "../../../machines/schedules/schedule-row.ts";
 import type {
   Backlog,
   ClusterStatus,
+  MemberStatus,
   PlacementStatus,
   WorkflowStatus,
 } from "../../../protocol/cluster-status.ts";
 import { longStepText } from "../../../protocol/health-text.ts";
-import type { ClusterMemberStatus, Heartbeat } from "../../../protocol/heartbeat.ts";
-import type { ArchiveStatus, HandlerStatus, InboxStatus } from "../../../protocol/node-status.ts";
+import type { Heartbeat } from "../../../protocol/heartbeat.ts";
+import type {
+  ArchiveStatus,
+  HandlerStatus,
+  InboxStatus,
+  StatusReply,
+} from "../../../protocol/node-status.ts";
 import type { WorkStatus } from "../../../protocol/overview.ts";
-import { newerWorkerAdvice } from "../../../protocol/workflow-names.ts";
 import { downVotersWarning } from "../../../server/status/voter-warnings.ts";
 import { cellText, counted, numberColumns, pairsText, tableText } from "../../output.ts";
-import type { Local } from "./status-info.ts";
 import { movePairs, placementText, shareCells, shareColumns } from "./status-placement.ts";
 import { troublePairs, workTables } from "./status-work.ts";
+
+type Local = StatusReply["local"];
 
 interface Status {
   readonly address: string;
   readonly local: Local;
-  /** Nodes before version 0.5.0 do not send it. */
-  readonly cluster: ClusterStatus | undefined;
-  /** Nodes before version 0.8.0 do not send it. */
-  readonly work: WorkStatus | undefined;
-  readonly totals: { readonly records: number; readonly operations: number };
+  readonly cluster: ClusterStatus;
+  readonly work: WorkStatus;
   readonly heartbeat: Heartbeat;
-  readonly nodes: readonly ClusterMemberStatus[];
+  readonly nodes: readonly MemberStatus[];
   readonly replicasCount: number;
   /** Whether this command has opened the directory itself, which it does without the archive. */
   readonly isOwner: boolean;
@@ -38,14 +41,14 @@ interface Status {
 type Row = readonly [label: string, text: string | undefined];
 
 export function statusText(status: Status): string {
-  const { address, local, cluster, totals, heartbeat, nodes, replicasCount, work } = status;
-  const placement = cluster?.placement;
-  const incomplete = cluster?.incomplete === true ? " (incomplete)" : "";
+  const { address, local, cluster, heartbeat, nodes, replicasCount, work } = status;
+  const { placement, totals } = cluster;
+  const incomplete = cluster.incomplete ? " (incomplete)" : "";
   const rows: Row[] = [
     ["Node", `${local.node} of cluster ${local.cluster}, at ${address}`],
     ["Version", local.version],
     ["Feature level", String(local.level)],
-    ["Condition", conditionText(local.condition, heartbeat.ready !== false)],
+    ["Condition", conditionText(local.condition, heartbeat.ready === true)],
     ["Uptime", durationText(local.uptimeSeconds)],
     ["Role", roleText(local.leaders, replicasCount)],
     ["Placement", placement && placementText(placement)],
@@ -60,15 +63,15 @@ export function statusText(status: Status): string {
       `${sizeText(local.memoryBytes)} resident, including ${sizeText(local.stateBytes)} of state`,
     ],
     ["Max memory", memoryLimitText(local.memoryLimit)],
-    ["Dead", cluster && deadText(cluster.totals)],
-    ...(cluster ? backlogRows(cluster) : []),
+    ["Dead", deadText(totals)],
+    ...backlogRows(cluster),
     ...local.handlers.flatMap(handlerRows),
-    ...(work ? troublePairs(work) : []),
+    ...troublePairs(work),
     ...noticeRows(status),
   ];
   const pairs = rows.filter((row): row is [string, string] => row[1] !== undefined);
   const members = nodes.length > 1 ? [nodesText(nodes, placement)] : [];
-  return [pairsText(pairs), ...(work ? workTables(work) : []), ...members].join("\n");
+  return [pairsText(pairs), ...workTables(work), ...members].join("\n");
 }
 
 function logRows(local: Local): Row[] {
@@ -173,8 +176,6 @@ function runsText(runs: WorkflowStatus): string | undefined {
   if (runs.failed > 0) parts.push(`${runs.failed} failed`);
   if (runs.blocked > 0) parts.push(`${runs.blocked} blocked`);
   if (runs.due > 0) parts.push(`${runs.due} not taken, ${oldestText(runs.overdueMs)}`);
-  if (runs.needNewerWorker !== undefined)
-    parts.push(`${runs.needNewerWorker} waiting for ${newerWorkerAdvice}`);
   if (runs.longStep !== undefined) parts.push(escaped(longStepText(runs.longStep)));
   return parts.length === 0 ? undefined : `workflow ${runs.workflow}: ${parts.join(", ")}`;
 }
@@ -188,7 +189,7 @@ function handlerRows({ source, name, up, requests, failures, reason }: HandlerSt
 }
 
 function noticeRows({ local, heartbeat, nodes, cluster, isOwner }: Status): Row[] {
-  const { placement, advice, waits = [] } = cluster ?? {};
+  const { placement, advice, waits = [] } = cluster;
   const warnings = new Set([
     heartbeat.warning ?? (placement ? undefined : downVotersWarning(nodes)),
     isOwner ? undefined : local.archiveWarning && escaped(local.archiveWarning),
@@ -224,7 +225,7 @@ function roleText(led: number, all: number): string {
   return `leader of ${counted(led, "partition")}${led === all ? "" : `, follower of ${all - led}`}`;
 }
 
-function nodesText(nodes: readonly ClusterMemberStatus[], placement?: PlacementStatus): string {
+function nodesText(nodes: readonly MemberStatus[], placement?: PlacementStatus): string {
   return tableText(
     [
       "node",
@@ -248,8 +249,8 @@ function nodesText(nodes: readonly ClusterMemberStatus[], placement?: PlacementS
   );
 }
 
-function memberRoleText(member: ClusterMemberStatus): string {
-  const { up, role, health = "healthy", removal } = member;
+function memberRoleText(member: MemberStatus): string {
+  const { up, role, health, removal } = member;
   const words = !up ? ["down"] : health === "healthy" ? [role] : [role, health];
   return [...words, ...(removal === undefined ? [] : ["leaving"])].join(", ");
 }

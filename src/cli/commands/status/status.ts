@@ -1,26 +1,29 @@
 /** `truba status`: a running node's status, as a short table or as JSON. */
+import { minVersion } from "../../../base/feature-level.ts";
 import { itemsIn, responseIn } from "../../../client/resp/resp-responses.ts";
-import type { ClusterMemberStatus, Heartbeat } from "../../../protocol/heartbeat.ts";
+import type { MemberStatus } from "../../../protocol/cluster-status.ts";
+import type { Heartbeat } from "../../../protocol/heartbeat.ts";
+import { saysUnknownCommand } from "../../../protocol/matched-texts.ts";
 import type { StatusReply } from "../../../protocol/node-status.ts";
 import type { WorkStatus } from "../../../protocol/overview.ts";
 import { RespError, type RespReply } from "../../../protocol/resp/resp-reply.ts";
 import { CommandFailure } from "../../command-failure.ts";
 import type { NodeFlags } from "../../connection-flags.ts";
 import { askNode } from "../../node-link.ts";
-import { jsonLine } from "../../output.ts";
+import { cellText, jsonLine } from "../../output.ts";
 import { textOf } from "../../repl/reply-fields.ts";
-import { type Info, infoOf, localOfOlderNode } from "./status-info.ts";
+import { type Info, infoOf } from "./status-info.ts";
 import { statusText } from "./status-text.ts";
 
 interface NodeReport {
   readonly address: string;
   readonly info: Info;
   readonly heartbeat: Heartbeat;
-  readonly nodes: readonly ClusterMemberStatus[];
+  readonly nodes: readonly MemberStatus[];
   /** The partitions that have a replica on this node. */
   readonly partitions: readonly PartitionStatus[];
-  readonly cluster: StatusReply | undefined;
-  readonly work: WorkStatus | undefined;
+  readonly cluster: StatusReply;
+  readonly work: WorkStatus;
 }
 
 interface PartitionStatus {
@@ -40,49 +43,45 @@ export async function runStatus(options: NodeFlags): Promise<void> {
 
 async function readReport(options: NodeFlags): Promise<NodeReport> {
   const { address } = options;
-  // Version 0.3.0 knows only the first three commands, 0.4.0 four, and 0.7.0 six.
-  const [info = null, heartbeat = null, digests = null, nodes, members, status, work] =
-    await askNode(options, [
-      ["INFO"],
-      ["HEARTBEAT"],
-      ["TRUBA.DIGEST"],
-      ["TRUBA.NODES"],
-      ["TRUBA.MEMBERS"],
-      ["TRUBA.STATUS"],
-      ["TRUBA.WORK"],
-    ]);
-  const error = [info, heartbeat, digests].find((reply) => reply instanceof RespError);
+  const replies = await askNode(options, [
+    ["INFO"],
+    ["HEARTBEAT"],
+    ["TRUBA.DIGEST"],
+    ["TRUBA.MEMBERS"],
+    ["TRUBA.STATUS"],
+    ["TRUBA.WORK"],
+  ]);
+  const [infoLines = null, heartbeat = null, digests = null, members, status = null, work = null] =
+    replies;
+  const info = infoOf(textOf(infoLines));
+  const version = info["truba_version"];
+  const error = replies.find((reply) => reply instanceof RespError);
+  if (error !== undefined && version !== undefined && saysUnknownCommand(error.text))
+    throw new CommandFailure(
+      `the node at ${address} runs Truba ${cellText(version)}, but this command needs ${minVersion} or newer; upgrade the node, or use the truba command of its version`,
+    );
   if (error !== undefined)
     throw new CommandFailure(`the node at ${address} replied with ${error.code} ${error.text}`);
   return {
     address,
-    info: infoOf(textOf(info)),
+    info,
     heartbeat: responseIn(heartbeat) as Heartbeat,
-    nodes: itemsIn([members, nodes].find(Array.isArray) ?? []) as ClusterMemberStatus[],
+    nodes: itemsIn(members) as MemberStatus[],
     partitions: partitionsOf(digests),
-    cluster: status instanceof Map ? (responseIn(status) as StatusReply) : undefined,
-    work: work instanceof Map ? (responseIn(work) as WorkStatus) : undefined,
+    cluster: responseIn(status) as StatusReply,
+    work: responseIn(work) as WorkStatus,
   };
 }
 
 /** Has `cluster` only if it was ever spread, or has advice or waits. `info` stands for `local`. */
 function reportJson({ cluster, ...report }: NodeReport): string {
-  if ((cluster?.placement ?? cluster?.advice ?? cluster?.waits) === undefined)
-    return jsonLine(report);
+  if ((cluster.placement ?? cluster.advice ?? cluster.waits) === undefined) return jsonLine(report);
   return jsonLine({ ...report, cluster: { ...cluster, local: undefined } });
 }
 
-function reportText({ info, partitions, ...report }: NodeReport, isOwner: boolean): string {
-  return statusText({
-    ...report,
-    isOwner,
-    replicasCount: partitions.length,
-    local: report.cluster?.local ?? localOfOlderNode(info),
-    totals: report.cluster?.totals ?? {
-      records: Number(info["truba_records"]),
-      operations: partitions.reduce((sum, { number }) => sum + number, 0),
-    },
-  });
+function reportText(report: NodeReport, isOwner: boolean): string {
+  const { cluster, partitions } = report;
+  return statusText({ ...report, isOwner, replicasCount: partitions.length, local: cluster.local });
 }
 
 function partitionsOf(reply: RespReply): PartitionStatus[] {

@@ -6,7 +6,6 @@ import { limits } from "../../../base/limits.ts";
 import { errorOutcome } from "../../../machines/outcome.ts";
 import { readPlacement } from "../../../node/identity/placement-choice.ts";
 import { readReplicationFactor } from "../../../node/identity/replication-factor.ts";
-import { fixedSettingText } from "../../../protocol/matched-texts.ts";
 import { isWord, textOf } from "../call.ts";
 import { type ControlCommand, runCommand } from "../command.ts";
 import { globMatches } from "../glob.ts";
@@ -36,7 +35,10 @@ function settingsOf(context: ServerContext): readonly (readonly [name: string, v
   ];
 }
 
-const refused = errorOutcome("ERR", fixedSettingText);
+const refused = errorOutcome(
+  "ERR",
+  "the configuration is read at startup from the file, environment and flags; this setting cannot be changed at run time",
+);
 
 async function setReplicationFactor(text: string, context: ServerContext): Promise<WriteReply> {
   const { node, logger } = context;
