@@ -6,6 +6,7 @@ import { withLimits } from "../../../simulator/cluster/small-limits.ts";
 import { must } from "../../../src/base/assert.ts";
 import { MemoryFileSystem } from "../../../src/base/files/memory-file-system.ts";
 import { queue } from "../../../src/index.ts";
+import { migrationScript } from "../../../src/postgres/migration.ts";
 import { bytesOf, restored } from "../../node/backup/backup-world.ts";
 import { eventually } from "../../support/checks.ts";
 import { upTo } from "../../support/numbered.ts";
@@ -350,8 +351,8 @@ describe("values in PostgreSQL", { skip: noPostgres }, () => {
   });
 
   test("without the privileges for pieces, values stay in memory and a warning names the remedy", async () => {
-    const { schema, url } = freshLog(server);
-    await (await instance({ schema, url })).db.close();
+    const { schema } = freshLog(server);
+    await server.sql(migrationScript({ schema, role: "" }));
     await server.sql(`CREATE ROLE old LOGIN; GRANT USAGE ON SCHEMA ${schema} TO old;
       GRANT ALL ON ALL TABLES IN SCHEMA ${schema} TO old; REVOKE ALL ON ${schema}.pieces FROM old;
       GRANT ALL ON ALL SEQUENCES IN SCHEMA ${schema} TO old`);
