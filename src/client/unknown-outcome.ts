@@ -3,7 +3,7 @@ import { type ErrorCode, errorText, hasCode, TrubaError } from "../base/errors.t
 
 /** Non-retryable errors that are raised before a request reaches the log. */
 const rejectedBeforeLog: ReadonlySet<ErrorCode> = new Set([
-  ...(["CLOSED", "STOPPED", "REQUESTTOOOLD", "BADANSWER"] as const),
+  ...(["CLOSED", "STOPPED", "REQUESTTOOOLD", "BADANSWER", "NOTSUPPORTED"] as const),
   ...(["NOAUTH", "WRONGPASS", "NOPERM"] as const),
 ]);
 

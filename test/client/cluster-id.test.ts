@@ -1,6 +1,7 @@
 /** A client stays with the cluster that it reached first (docs/operations/cluster.md#clients). */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
+import { minLevel } from "../../src/base/feature-level.ts";
 import { setTimeout as sleep } from "node:timers/promises";
 import { limits } from "../../src/base/limits.ts";
 import { connect as connectHttp } from "../../src/client/http/connect-http.ts";
@@ -66,7 +67,7 @@ async function httpNodes(): Promise<Nodes> {
     const hosts = clusterId === "own" ? ["a:1", "b:1", "c:1"] : [host];
     const nodes = hosts.map((http) => ({ http }));
     if (pathname === "/v1/status")
-      return Response.json({ timeMs: Date.now(), ready: true, clusterId, nodes });
+      return Response.json({ timeMs: Date.now(), ready: true, level: minLevel, clusterId, nodes });
     writes.push(clusterId);
     return Response.json({ status: "created", version: 1, copies: 1 });
   };

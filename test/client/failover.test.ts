@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { SimulatedClock } from "../../simulator/simulated-clock.ts";
+import { minLevel } from "../../src/base/feature-level.ts";
 import { limits } from "../../src/base/limits.ts";
 import { SystemRandom } from "../../src/base/system-random.ts";
 import { SystemClock } from "../../src/base/time/system-clock.ts";
@@ -34,7 +35,7 @@ function httpClient(
   stateOf: (host: string) => "silent" | "slow" | "up" | "stopping" | "dead",
 ) {
   const asked: string[] = [];
-  const status = { timeMs: 0, ready: true, clusterId: "13", nodes: [{}, {}] };
+  const status = { timeMs: 0, ready: true, level: minLevel, clusterId: "13", nodes: [{}, {}] };
   const channel = new HttpChannel({
     clock,
     url: "http://a",
@@ -95,7 +96,7 @@ suite("failover over RESP", () => {
     await db.records().set(key, "v");
     assert.deepEqual(
       other.cluster.requests.map(([, command]) => command),
-      ["HELLO", "CLIENT", "HEARTBEAT"],
+      ["HELLO", "CLIENT", "CLIENT", "CLIENT", "HEARTBEAT"],
     );
     assert.equal(own.cluster.records.get(key), "v");
   });
@@ -149,6 +150,7 @@ suite("failover over HTTP", () => {
     const nodes = ["a", "b", "loading", "foreign"].map((host) => ({ http: `${host}:443` }));
     const status = (url: string) => ({
       timeMs: 0,
+      level: minLevel,
       nodes,
       ready: !url.endsWith("loading"),
       clusterId: url.endsWith("foreign") ? "14" : "13",

@@ -69,7 +69,11 @@ export async function startMember(setup: MemberSetup): Promise<Member> {
     ...options,
     cluster,
   });
-  const context = serverContext(node, clock, { advertised: address, tokens });
+  const context = serverContext(node, clock, {
+    advertised: address,
+    tokens,
+    version: credentials.version,
+  });
   const index = new RecordingIndex(commandTable());
   const port = new ClientPort(context, index, encryption);
   await port.listen(network, address);

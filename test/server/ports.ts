@@ -14,7 +14,7 @@ import { ServerContext } from "../../src/server/server-context.ts";
 type ContextParts = ConstructorParameters<typeof ServerContext>[0];
 
 export interface ContextOptions extends Partial<
-  Pick<ContextParts, "advertised" | "logger" | "unreadMaxBytes" | "rereadFiles">
+  Pick<ContextParts, "advertised" | "logger" | "unreadMaxBytes" | "rereadFiles" | "version">
 > {
   /** Without tokens, every client may do everything. */
   readonly tokens?: readonly TokenSettings[];

@@ -10,15 +10,15 @@ import type { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import { KnownNodes } from "../known-nodes.ts";
 import { tryInOrder } from "../node-search.ts";
+import { isTooOld, type ReportedVersion, versionRefusal, withOtherNodes } from "../node-version.ts";
 
-/** The fields of `/v1/status` that a client reads. Version 0.3.0 has no id and no nodes. */
-export interface NodeStatus {
+/** The fields of `/v1/status` that a client reads. */
+export interface NodeStatus extends ReportedVersion {
   readonly database?: object;
   readonly timeMs: number;
   readonly ready: boolean;
-  readonly clusterId?: string;
-  readonly level?: number;
-  readonly nodes?: readonly { readonly http?: string }[];
+  readonly clusterId: string;
+  readonly nodes: readonly { readonly http?: string }[];
 }
 
 export interface HttpFailoverParts {
@@ -42,6 +42,8 @@ export class HttpFailover {
   #search: AbortController | undefined;
   /** When the node in use last answered as a member of the cluster, by the monotonic clock. */
   #trustedMs = -Infinity;
+  /** The nodes whose last status was refused for its version or level. */
+  readonly #refusedVersions = new Map<string, TrubaError>();
 
   constructor(parts: HttpFailoverParts) {
     this.#parts = parts;
@@ -61,6 +63,7 @@ export class HttpFailover {
   /** Whether the node in use must pass {@link check} before it gets another request. */
   get isInDoubt(): boolean {
     const quietMs = this.#parts.clock.monotonicMs() - this.#trustedMs;
+    if (this.#refusedVersions.has(this.#url)) return true;
     return this.#known.isPinned && quietMs > limits.clientClusterCheckAfterMs;
   }
 
@@ -69,8 +72,17 @@ export class HttpFailover {
     if (url === this.#url && !this.isInDoubt) this.#trustedMs = this.#parts.clock.monotonicMs();
   }
 
-  /** Checks a node's status. Rejects with TrubaError if the node belongs to another cluster. */
+  /** Checks a node's status. Rejects with TrubaError if it is too old, or of another cluster. */
   async check(url: string, status: NodeStatus): Promise<void> {
+    const byVersion = this.#noteVersion(url, status);
+    if (byVersion !== undefined) {
+      this.failed(url);
+      await this.#moving;
+      const isFinal =
+        url === this.#url &&
+        this.#parts.urls.every((each) => isTooOld(this.#refusedVersions.get(each)));
+      throw isFinal || !isTooOld(byVersion) ? byVersion : withOtherNodes(byVersion);
+    }
     const refusal = await this.#refusal(url, status);
     if (refusal === undefined) return this.#learn(url, status);
     this.failed(url);
@@ -90,17 +102,27 @@ export class HttpFailover {
       this.#moving = this.#move(others).finally(() => (this.#moving = undefined));
   }
 
+  #noteVersion(url: string, status: NodeStatus | undefined): TrubaError | undefined {
+    const refusal = status && versionRefusal(url, status);
+    if (refusal === undefined) this.#refusedVersions.delete(url);
+    else this.#refusedVersions.set(url, refusal);
+    return refusal;
+  }
+
   async #refusal(
     url: string,
     status: NodeStatus,
     signal?: AbortSignal,
   ): Promise<TrubaError | undefined> {
-    const idAt = async (other: string) => (await this.#parts.status(other, signal)).clusterId;
+    const idAt = async (other: string): Promise<string | undefined> => {
+      const theirs = await this.#parts.status(other, signal);
+      return isTooOld(versionRefusal(other, theirs)) ? undefined : theirs.clusterId;
+    };
     return this.#known.refusal(url, status.clusterId) ?? this.#known.checkFirst(url, status, idAt);
   }
 
   /** Learned nodes get the scheme of `url`, so TLS stays TLS. */
-  #learn(url: string, { clusterId, ready, nodes = [] }: NodeStatus): void {
+  #learn(url: string, { clusterId, ready, nodes }: NodeStatus): void {
     if (url !== this.#url) return;
     if (ready) this.#search?.abort();
     this.foreign = undefined;
@@ -118,6 +140,7 @@ export class HttpFailover {
     const { signal } = this.#search;
     await tryInOrder(others, { clock: this.#parts.clock, signal }, async (url) => {
       const status = await this.#parts.status(url, signal).catch(() => undefined);
+      if (this.#noteVersion(url, status) !== undefined) return this.#known.failed([url]);
       const refusal = status && (await this.#refusal(url, status, signal));
       if (!signal.aborted) this.foreign = refusal ?? this.foreign;
       if (status?.ready !== true || refusal !== undefined || signal.aborted)

@@ -5,18 +5,26 @@
  */
 import { assert, must } from "../../base/assert.ts";
 import { type Clock, type Timer, delayInTicks } from "../../base/time/clock.ts";
-import type { TrubaError } from "../../base/errors.ts";
+import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import type { Address, Dialer } from "../../base/network/network.ts";
 import type { Random } from "../../base/random.ts";
-import type { RespReply } from "../../protocol/resp/resp-reply.ts";
+import { RespError, type RespReply } from "../../protocol/resp/resp-reply.ts";
 import { addressText, isAddress, parseAddress } from "../../base/network/addresses.ts";
 import { Backoff } from "../backoff.ts";
 import { connectionLost } from "../../protocol/channel.ts";
 import { KnownNodes, nodeLocalErrors } from "../known-nodes.ts";
 import { LogTime } from "../../base/time/log-time.ts";
 import { tryInOrder } from "../node-search.ts";
+import {
+  isTooOld,
+  needsFinish,
+  type ReportedVersion,
+  versionRefusal,
+  withOtherNodes,
+} from "../node-version.ts";
 import { type LinkOptions, type LinkOwner, type LinkTimeouts, RespLink } from "./resp-link.ts";
+import { errorIn } from "./resp-responses.ts";
 
 export interface FailoverOptions {
   readonly network: Dialer;
@@ -33,6 +41,8 @@ export interface FailoverOptions {
   readonly processLabel?: string | undefined;
   /** Timeouts. Default: the client values in `limits`. */
   readonly patience?: LinkTimeouts;
+  /** For a shared directory: finishes the upgrade of an owner whose feature level is too low. */
+  readonly finishesUpgrade?: true;
 }
 
 export interface FailoverEvents {
@@ -52,6 +62,8 @@ export interface FailoverEvents {
   /** Replies have arrived. */
   answered?(): void;
 }
+
+type OwnLinkOptions = Partial<LinkOptions> & { readonly owner: LinkOwner };
 
 const defaultTimeouts: LinkTimeouts = {
   connectMs: limits.clientConnectMaxMs,
@@ -165,7 +177,7 @@ export class Failover {
       return failure;
     });
     if (signal.aborted) return;
-    const failure = failures.findLast((each) => each !== undefined) ?? unidentified;
+    const failure = failureOfRound(failures.filter((each) => each !== undefined)) ?? unidentified;
     const again = (): void => void this.#connect(round + 1);
     const maxMs = this.#events.isReclaiming?.() === true ? limits.reclaimRetryMs : Infinity;
     const delayMs = Math.min(maxMs, this.#backoff.delayMs(round));
@@ -197,9 +209,11 @@ export class Failover {
     signal: AbortSignal,
   ): Promise<TrubaError | undefined> {
     const idAt = async (other: string): Promise<string | undefined> => {
-      const link = await this.#open(other, signal);
+      const link = await this.#dialAnyVersion(this.#addressOf(other), { owner: {}, signal });
       void link.close();
-      return link.heartbeat?.clusterId;
+      return isTooOld(versionRefusal(other, reportOf(link)))
+        ? undefined
+        : link.heartbeat?.clusterId;
     };
     return this.#known.checkFirst(address, heartbeat ?? {}, idAt);
   }
@@ -252,12 +266,26 @@ export class Failover {
         void this.#connect(1);
       },
     };
-    const given = this.#options.addresses.find((each) => addressText(each) === address);
-    link = await this.#dial(given ?? parseAddress(address), { owner, signal });
+    link = await this.#dial(this.#addressOf(address), { owner, signal });
     return link;
   }
 
-  #dial(address: Address, own: Partial<LinkOptions> & { owner: LinkOwner }): Promise<RespLink> {
+  #addressOf(text: string): Address {
+    return this.#options.addresses.find((each) => addressText(each) === text) ?? parseAddress(text);
+  }
+
+  async #dial(address: Address, own: OwnLinkOptions): Promise<RespLink> {
+    const link = await this.#dialAnyVersion(address, own);
+    try {
+      await this.#checkVersion(link);
+      return link;
+    } catch (error) {
+      void link.close();
+      throw error;
+    }
+  }
+
+  #dialAnyVersion(address: Address, own: OwnLinkOptions): Promise<RespLink> {
     const { network, clock, name, processLabel, patience = defaultTimeouts } = this.#options;
     const { time, token } = this;
     return RespLink.open({
@@ -271,6 +299,24 @@ export class Failover {
       patience,
       ...own,
     });
+  }
+
+  async #checkVersion(link: RespLink): Promise<void> {
+    const { finishesUpgrade, patience = defaultTimeouts } = this.#options;
+    const address = addressText(link.address);
+    if (finishesUpgrade && needsFinish(reportOf(link))) {
+      const reply = await link.command(["TRUBA.FINISHUPGRADE"], patience.connectMs);
+      if (reply instanceof RespError) {
+        const cause = errorIn(reply);
+        const text = `${address} runs Truba ${link.nodeVersion}, and cannot finish its upgrade to that version: ${cause.message}`;
+        throw new TrubaError(cause.retryable ? "NOCONNECTION" : "NOTSUPPORTED", text, { cause });
+      }
+      await link.askTime();
+    }
+    // The caller reports a lost connection, and a server that is not Truba.
+    if (!link.isOpen || (link.heartbeat ?? link.nodeVersion) === undefined) return;
+    const refusal = versionRefusal(address, reportOf(link), finishesUpgrade);
+    if (refusal !== undefined) throw refusal;
   }
 
   #adopt(link: RespLink): void {
@@ -291,8 +337,19 @@ export class Failover {
     const listed = heartbeat.nodes.map(({ address }) => address).filter(isAddress);
     const { clusterId } = heartbeat;
     this.trusted = new Set(this.#known.learn({ clusterId, listed, reached: spellings }));
-    if (heartbeat.ready === false) void this.#move();
+    if (!heartbeat.ready) void this.#move();
   }
+}
+
+function reportOf({ nodeVersion, heartbeat }: RespLink): ReportedVersion {
+  return { version: nodeVersion, level: heartbeat?.level, ready: heartbeat?.ready };
+}
+
+/** A round fails with NOTSUPPORTED only if every node is too old. */
+function failureOfRound(failures: readonly TrubaError[]): TrubaError | undefined {
+  const tooOld = failures.findLast(isTooOld);
+  const other = failures.findLast((each) => !isTooOld(each));
+  return tooOld && other?.retryable ? withOtherNodes(tooOld) : (other ?? tooOld);
 }
 
 /**

@@ -14,6 +14,7 @@ import { RespError, RespPush, type RespReply } from "../../protocol/resp/resp-re
 import { RespReplyDecoder } from "../../protocol/resp/resp-reply-decoder.ts";
 import { addressText } from "../../base/network/addresses.ts";
 import type { LogTime } from "../../base/time/log-time.ts";
+import { version } from "../../base/version.ts";
 import { YoungSet } from "../../base/young-map.ts";
 import { RequestBuffer } from "./request-buffer.ts";
 import { badAnswer, responseIn, textIn } from "./resp-responses.ts";
@@ -78,6 +79,8 @@ export class RespLink {
   readonly address: Address;
   /** HOST:PORT as dialed, and with the host resolved to an IP address. */
   readonly spellings: readonly string[];
+  /** The version of Truba that the node has reported in its response to HELLO. */
+  nodeVersion: string | undefined;
   /** The node's last heartbeat, or the error that it returned instead. */
   heartbeat: Heartbeat | undefined;
   heartbeatError: TrubaError | undefined;
@@ -263,8 +266,6 @@ export class RespLink {
 
   /** Asks for notices about held work, and for its reservation. Call it before taking work. */
   announceWorker(reclaims = true): void {
-    // A node that reports no level has neither. One at level 2 may be upgraded while connected.
-    if (this.heartbeat?.level === undefined) return;
     void this.ask(["SUBSCRIPTION.NOTICES"]);
     if (!reclaims) return;
     this.write(["SUBSCRIPTION.RECLAIMS"]);
@@ -344,9 +345,12 @@ export class RespLink {
       this.expect({
         reply: (value) => {
           try {
-            const time: unknown = Reflect.get(responseIn(value), "time_ms");
+            const greeting = responseIn(value);
+            const time: unknown = Reflect.get(greeting, "time_ms");
             if (typeof time !== "number") throw badAnswer("time_ms", time);
             this.#time.stamped(time, asked);
+            const nodeVersion: unknown = Reflect.get(greeting, "truba_version");
+            if (typeof nodeVersion === "string") this.nodeVersion = nodeVersion;
             if (patience.beatMs !== Infinity) this.#scheduleHeartbeat(patience);
             resolve(this.askTime());
           } catch (error) {
@@ -358,11 +362,16 @@ export class RespLink {
           reject(noConnection(this.address, why, this.#foreign === undefined));
         },
       });
-      if (processLabel === undefined) return;
-      // A node before version 0.8.0 responds with an error, and the link works without it.
-      this.write(["CLIENT", "SETINFO", "PROCESS", processLabel]);
-      this.expect({ reply: () => {} });
+      // When the node gets the process, it must already know which library that process runs.
+      this.#setInfo("LIB-NAME", "truba");
+      this.#setInfo("LIB-VER", version);
+      if (processLabel !== undefined) this.#setInfo("PROCESS", processLabel);
     });
+  }
+
+  #setInfo(name: string, value: string): void {
+    this.write(["CLIENT", "SETINFO", name, value]);
+    this.expect({ reply() {} });
   }
 
   /** Sends the buffered requests now, instead of at the end of the turn. */

@@ -4,6 +4,7 @@
  */
 import type { Address, Connection, Listener, Network } from "../../../src/base/network/network.ts";
 import { must } from "../../../src/base/assert.ts";
+import { maxLevel } from "../../../src/base/feature-level.ts";
 import { NodeNetwork } from "../../../src/base/network/node-network.ts";
 import { addressText } from "../../../src/base/network/addresses.ts";
 import { RespReplyDecoder } from "../../../src/protocol/resp/resp-reply-decoder.ts";
@@ -142,7 +143,7 @@ export class ScriptedNode implements AsyncDisposable {
     const { cluster } = this;
     const [command = "", key = "", value = ""] = words;
     if (command === "HELLO") return `%1\r\n+time_ms\r\n:${this.cluster.wallMs()}\r\n`;
-    if (command === "AUTH") return "+OK\r\n";
+    if (command === "AUTH" || command === "CLIENT") return "+OK\r\n";
     if (command === "HEARTBEAT") return this.#heartbeat();
     if (this.isCutOff) return "-NOQUORUM no majority\r\n";
     if (command === "RECORD.GET") {
@@ -169,7 +170,7 @@ export class ScriptedNode implements AsyncDisposable {
     const { name, nodes, replicationFactor } = this.cluster;
     const list = nodes.map((node) => `%1\r\n${bulk("address")}${bulk(node)}`).join("");
     return (
-      `%6\r\n+clusterId\r\n+${this.cluster.id}\r\n+ready\r\n#${this.isCutOff ? "f" : "t"}\r\n` +
+      `%7\r\n+level\r\n:${maxLevel}\r\n+clusterId\r\n+${this.cluster.id}\r\n+ready\r\n#${this.isCutOff ? "f" : "t"}\r\n` +
       `${bulk("cluster")}${bulk(name)}${bulk("nodes")}*${nodes.length}\r\n${list}` +
       `${bulk("replicationFactor")}:${replicationFactor}\r\n${bulk("timeMs")}:${this.cluster.wallMs()}\r\n`
     );

@@ -336,7 +336,7 @@ suite("the nodes that a routing client trusts", () => {
         for (const other of world.hosts) world.network.partition(host, other);
         await world.start(host);
         await db.records().set(nameOn(replaced), "v");
-        assert.deepEqual(world.member(host).got, ["HELLO", "HEARTBEAT"]);
+        assert.deepEqual(world.member(host).got, ["HELLO", "CLIENT", "CLIENT", "HEARTBEAT"]);
       },
       { tokens: [tokenOf("writer", "write")] },
     ));
