@@ -492,8 +492,6 @@ export const limits = {
   fullQueueDelayMaxMs: 30_000,
   /** After this many records of full queues, a run adds one only if it has no task in the queue. */
   fullQueueRecordsCount: 32,
-  /** How often a workflow's worker checks whether a pending upgrade has been finished. */
-  levelCheckMs: 1_000,
   /** A cancel or timeout that no worker takes is reported once it is this much overdue. */
   overdueStopWarningMs: 5_000,
   /** Maximum number of running steps that a run names. */

@@ -5,7 +5,6 @@ import { movedReason } from "./job-errors.ts";
 import { dataText } from "./job-options.ts";
 import type { JobStore } from "./job-store.ts";
 import type { AttemptCalls, Job } from "./job.ts";
-import { renamedRefusal } from "./refusals.ts";
 import type { JobProgress, StoredOptions } from "./option-types.ts";
 
 export type Delivered = Task<unknown, string>;
@@ -43,7 +42,7 @@ export class JobAttempt implements AttemptCalls {
   storeData(data: unknown): Promise<void> {
     const { store, emit } = this.#worker;
     const stored = this.#task.update({ value: dataText(data) }).catch((error: unknown) => {
-      throw store.logger.noted(renamedRefusal(error, "truba/bullmq's updateData"));
+      throw store.logger.noted(error);
     });
     const earlier = this.updates;
     this.updates = stored.catch((error: unknown) => emit("error", error)).then(() => earlier);
@@ -61,7 +60,7 @@ export class JobAttempt implements AttemptCalls {
   /** Gives the task back without counting its delivery. */
   async storeMove({ repeatJobKey }: Job, dueAtMs: number): Promise<void> {
     const task = this.#task;
-    // The count is not worth a failure, as below feature level 5, or with a producer's own metadata.
+    // The count is not worth a failure, as with a producer's own metadata.
     await this.#countMove().catch(() => {});
     // Without a reason, a schedule would take the task for one that has not begun, and may replace it.
     // And a stall would stay the last failure, which the next run reports as a new one.

@@ -1,6 +1,5 @@
 /** Counts and lists a queue's tasks by the states of jobs. */
 import { must } from "../base/assert.ts";
-import { hasCode } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import type { FoundTask } from "../client/queues/seen-task.ts";
 import type { StoredTask, Tasks } from "./job-store.ts";
@@ -115,16 +114,10 @@ async function readByNumber(
   const only = state === "waiting" && { hasPriority: type === "prioritized" };
   const search = { state, ...only, previewBytes: 0, newest: !asc };
   const listed: Listed[] = [];
-  try {
-    for (let from = { offset, after: 0 }; ; from = { offset: 0, after: must(listed.at(-1)).task }) {
-      const wanted = Math.min(count - listed.length, limits.listMaxCount);
-      const page = await tasks.peek({ ...search, ...from, count: wanted });
-      if (listed.push(...page) === count || page.length < wanted) return listed;
-    }
-  } catch (error) {
-    // A server before 0.8.0 has no offsets.
-    if (!hasCode(error, "NOTSUPPORTED")) throw error;
-    return (await listJobs(tasks, type, { count: offset + count, asc })).slice(offset);
+  for (let from = { offset, after: 0 }; ; from = { offset: 0, after: must(listed.at(-1)).task }) {
+    const wanted = Math.min(count - listed.length, limits.listMaxCount);
+    const page = await tasks.peek({ ...search, ...from, count: wanted });
+    if (listed.push(...page) === count || page.length < wanted) return listed;
   }
 }
 

@@ -14,7 +14,7 @@ import type { Binding } from "./binding.ts";
 import { CallOrder } from "./call-order.ts";
 import type { JobLogger } from "./job-logger.ts";
 import { badValue, clamped, isInteger } from "./job-options.ts";
-import { notSupported, renamedRefusal } from "./refusals.ts";
+import { notSupported } from "./refusals.ts";
 import type { QueueBaseOptions } from "./option-types.ts";
 
 /** Values and results go in as JSON text, because BullMQ accepts all that `JSON.stringify` does. */
@@ -167,7 +167,7 @@ export class JobStore {
       return tasks;
     } catch (error) {
       this.#ready = undefined;
-      throw renamedRefusal(error, "truba/bullmq");
+      throw error;
     }
   }
 }

@@ -21,7 +21,7 @@ import {
 import { idOf, type Tasks } from "./job-store.ts";
 import { Job, logLine, maybeMove, removeJob } from "./job.ts";
 import { QueueGetters } from "./queue-getters.ts";
-import { checkOptions, defineRefusals, refusedMembers, renamedRefusal, ways } from "./refusals.ts";
+import { checkOptions, defineRefusals, refusedMembers, ways } from "./refusals.ts";
 import { timingOf } from "./repeat-options.ts";
 import { hashedKey, repeatableOf, repeatKeyOf, repeatTimingOf } from "./repeatable-jobs.ts";
 import type {
@@ -297,11 +297,7 @@ export class Queue<
     const timing = this.jobStore.logger.watch(() => timingFor(repeat));
     const merged = mergedOptions(this.jobsOpts, opts);
     const given = { repeat, timing, name, value: dataText(data), opts: merged };
-    const next = await this.#onScheduler(id, (tasks, key) =>
-      upsertScheduler(tasks, key, given).catch((error: unknown) => {
-        throw renamedRefusal(error, "truba/bullmq's repeat.every");
-      }),
-    );
+    const next = await this.#onScheduler(id, (tasks, key) => upsertScheduler(tasks, key, given));
     return Object.assign(new Job<Data, Result, Name>(this.jobOwner, name, data, next.opts), next);
   }
 

@@ -105,12 +105,6 @@ export function isRefusal(error: unknown): boolean {
   return hasCode(error, "NOTSUPPORTED") && error.message.startsWith("truba/bullmq");
 }
 
-/** The library's refusal at an older feature level names a setting that the program has not given. */
-export function renamedRefusal(error: unknown, subject: string): unknown {
-  if (!hasCode(error, "NOTSUPPORTED")) return error;
-  return new TrubaError(error.code, error.message.replace(/^.*(?= needs feature level)/, subject));
-}
-
 /** Throws TrubaError NOTSUPPORTED for any other option that is turned on. */
 export function checkOptions(given: object, accepted: readonly string[], of: string): void {
   for (const name in given)

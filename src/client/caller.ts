@@ -4,7 +4,6 @@
  * if the last attempt failed with another error (P7). The writes to one target are applied in the
  * order of their calls (P11); see write-lines.ts.
  */
-import { type Feature, supports } from "../base/feature-level.ts";
 import { present } from "../base/present.ts";
 import { type Clock, delayInTicks } from "../base/time/clock.ts";
 import { consoleLogger } from "../base/console-logger.ts";
@@ -35,7 +34,6 @@ import { type Change, changeAttempts } from "./documents/retried-change.ts";
 import { givenPair, givenRequest } from "./given-request.ts";
 import { Isolation } from "./isolation.ts";
 import { withLibraryAdvice } from "./library-advice.ts";
-import { withUpgradeAdvice } from "./older-server.ts";
 import type { NamesOf } from "./options.ts";
 import { checkRequestId, RequestIds } from "./request-ids.ts";
 import { PushBatches } from "./queues/push-batches.ts";
@@ -137,8 +135,6 @@ interface RetryBounds {
 interface FailedWrite {
   readonly write: PendingWrite;
   readonly id: WriteId;
-  /** The id of that attempt. */
-  readonly sentId: string | undefined;
   readonly maybeDone: boolean;
   readonly waitMs: number;
   readonly relocate: (() => void) | undefined;
@@ -170,8 +166,6 @@ export class Caller {
   readonly #timeoutMs: number;
   readonly #pushLimits: PushLimits;
   readonly #pushBatches = new PushBatches({
-    supportsBatches: () => this.supports("pushBatches"),
-    supportsGroups: () => this.supports("batchedGroups"),
     sendOne: (push) => this.#send("queue.push", push, noLimits),
     sendBatch: (batch) =>
       this.#send("queue.pushbatch", batch, { writesCount: batch.payloads.length }),
@@ -214,11 +208,6 @@ export class Caller {
     this.#backoff = new Backoff(parts.random, limits.clientRetryMinMs, limits.clientRetryMaxMs);
   }
 
-  /** Where the cluster lacks a feature, the library behaves like the release before it. */
-  supports(feature: Feature): boolean {
-    return supports(this.channel.level, feature);
-  }
-
   warnOnce(text: string): void {
     if (!this.#warnings.has(text)) this.logger.warn({}, text);
     this.#warnings.add(text);
@@ -226,8 +215,7 @@ export class Caller {
 
   /** The fields of a request that describe a thrown value. */
   failureOf(thrown: unknown): { readonly reason: string; readonly stack?: string } {
-    const stack = this.supports("errorStacks") ? stackOf(thrown) : undefined;
-    return { reason: reasonOf(thrown), ...present({ stack }) };
+    return { reason: reasonOf(thrown), ...present({ stack: stackOf(thrown) }) };
   }
 
   /** Checks and sends one request. Rejects with TrubaError, or with the signal's reason. */
@@ -296,18 +284,16 @@ export class Caller {
     const row = verbs[verb];
     let sent = request;
     const waitMs = "waitMs" in request ? request.waitMs : 0;
-    const asked = [{ verb, request } as AnyRequest];
-    const attempt = (options: CallOptions) => {
-      const answer = this.channel.call(verb, sent, options);
-      return withUpgradeAdvice(answer, this.channel, asked);
-    };
+    const attempt = (options: CallOptions) => this.channel.call(verb, sent, options);
     // A run's id chooses its partition. For a session without a tag, the request id does.
     if (limited.hasRandomId === true || (row.traits.partition === "tag" && !("tag" in request)))
       return this.#once(attempt, noTargets, limited, waitMs, () => {
         if ("id" in request) sent = { ...request, id: randomUuid(this.random) };
       });
-    if (takesRequestId(verb))
-      return this.#once(attempt, this.#targetsOf(asked, limited), limited, waitMs);
+    if (takesRequestId(verb)) {
+      const targets = this.#targetsOf([{ verb, request } as AnyRequest], limited);
+      return this.#once(attempt, targets, limited, waitMs);
+    }
     if (row.kind === "read")
       return "document" in request
         ? this.#readDocument(request.document, attempt, limited)
@@ -383,12 +369,7 @@ export class Caller {
   #sendAtomic(requests: readonly AnyRequest[], limited: OwnCallOptions) {
     this.#pushBatches.flush();
     const targets = this.#targetsOf(requests, limited);
-    const answer = this.#once(
-      (options) => this.channel.atomic(requests, options),
-      targets,
-      limited,
-    );
-    return withUpgradeAdvice(answer, this.channel, requests);
+    return this.#once((options) => this.channel.atomic(requests, options), targets, limited);
   }
 
   /** As {@link atomic}, for one part of a `pushEach`, which has a span of its own kind. */
@@ -510,7 +491,7 @@ export class Caller {
         response = await attempt({ requestId: sentId, signal, untilMs });
       } catch (error) {
         const maybeDone = idInDoubt !== undefined;
-        const failed = { write, id, sentId, maybeDone, waitMs, relocate };
+        const failed = { write, id, maybeDone, waitMs, relocate };
         response = await this.#resend(attempt, error, failed);
       }
       hasSucceeded = true;
@@ -530,7 +511,7 @@ export class Caller {
   #resend<T>(
     attempt: (options: CallOptions) => Promise<T>,
     error: unknown,
-    { write, id, sentId, maybeDone, waitMs, relocate }: FailedWrite,
+    { write, id, maybeDone, waitMs, relocate }: FailedWrite,
   ): Promise<T> {
     const { signal, endMs } = write;
     let lacksQuorum = false;
@@ -539,8 +520,7 @@ export class Caller {
       lacksQuorum = last instanceof TrubaError && last.code === "NOQUORUM";
       // The first refusal makes the channel ask whether its node is ready.
       if (lacksQuorum && last !== error && this.#turns.crowdsOutOthers) return false;
-      const mayPass = isTriedAgain(last) || this.#writeIds.isTooNew(sentId, last);
-      return mayPass && !(maybeDone && !this.#writeIds.isKnown(id));
+      return isTriedAgain(last) && !(maybeDone && !this.#writeIds.isKnown(id));
     };
     const again = (): Promise<T> => {
       // Over HTTP, a browser or proxy may have sent the write more than once.
@@ -549,7 +529,7 @@ export class Caller {
         this.#writeIds.renew(id);
         relocate();
       }
-      sentId = this.#writeIds.beginAttempt(id, write.lined);
+      const sentId = this.#writeIds.beginAttempt(id, write.lined);
       return attempt({ requestId: sentId, signal, untilMs: this.#attemptEndMs(write, waitMs) });
     };
     return this.#again(again, error, { signal, endMs, write, mayTry, maybeDone });
@@ -769,7 +749,7 @@ export function refusedCode(error: TrubaError): string | undefined {
 
 const invalid: ReadonlySet<unknown> = new Set(["BADVALUE", "TOOLARGE", "SESSIONTOOLONG"]);
 
-/** The change may have been applied: version 0.3.0 reports STOPPED if it is not final yet. */
+/** The change may have been applied: a node may stop while the change waits to become final. */
 const openOutcomes: ReadonlySet<ErrorCode> = new Set(["UNKNOWNOUTCOME", "STOPPED"]);
 
 /** Whether this attempt had no effect and a retry may succeed. */

@@ -207,7 +207,6 @@ function queueSettings(
   return {
     implementation: "fifo",
     ...priorityFields(present({ priorities, order }), name),
-    // An older server would refuse the default too.
     ...(keepValues ? { keepValues } : {}),
     ...(result === undefined && !keepValues ? {} : { keepMs: limits.keepDefaultMs }),
     ...(policies.rate ? { ratePeriodMs: policyDefaults.ratePeriodMs } : {}),

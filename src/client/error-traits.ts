@@ -49,7 +49,7 @@ export function restoreTraits(error: Error, traitsJson: string | undefined): voi
   Object.assign(error, Object.fromEntries(kept));
 }
 
-/** The node and older workers record only a name. Other libraries use the remaining names too. */
+/** The node and old histories record only a name. Other libraries use the remaining names too. */
 function impliedClass(name: string): string | undefined {
   return name === "TrubaError" || name === "FatalError" ? name : undefined;
 }

@@ -2,7 +2,6 @@
  * Gives back tasks and sessions that arrive after their caller has stopped waiting. If the node is
  * unreachable, it reclaims them when the lease or the session's silence timeout expires.
  */
-import { supports } from "../base/feature-level.ts";
 import {
   type AnyRequest,
   type DeliveredSession,
@@ -27,7 +26,7 @@ export async function giveBackTasks(
   tasks: readonly DeliveredTask[],
 ): Promise<void> {
   if (tasks.length > 0)
-    await channel.call("queue.nack", giveBackRequest(queue, tasks, channel.level)).catch(() => {});
+    await channel.call("queue.nack", giveBackRequest(queue, tasks)).catch(() => {});
 }
 
 /** Never rejects. */
@@ -36,9 +35,7 @@ export async function giveBackSessions(
   sessions: readonly DeliveredSession[],
 ): Promise<void> {
   const sent = sessions.map(({ session, epoch }) =>
-    supports(channel.level, "sessionTurns")
-      ? channel.call("session.turn", { session, epoch, next: "release" })
-      : channel.call("session.store", { session, epoch, afterMs: 0 }),
+    channel.call("session.turn", { session, epoch, next: "release" }),
   );
   await Promise.allSettled(sent);
 }

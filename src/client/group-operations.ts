@@ -254,7 +254,7 @@ export class GroupSessions<In, Out = In> {
    * @example group.sessions(checkout).signal(sessionId, { step: "cancel" });
    */
   signal(id: string, data?: In): void {
-    const target = signalRequest(this.#keeper.caller, this.#definition.kind, id);
+    const target = signalRequest(this.#definition.kind, id);
     const request = withData(target, this.#encode(data));
     this.#record({ verb: "session.signal", request, key: { text: id, of: "session" } });
   }

@@ -75,7 +75,7 @@ export abstract class HandlerPool<Subject> implements AsyncDisposable, Running {
       of,
       isTaking: () => this.#isTaking,
       settled: () => this.givenBack(),
-      follow: () => this.suspend(forSuspect, this.isolation.pauses(this.#member)),
+      follow: () => this.suspend(forSuspect, this.isolation.isPaused),
     };
     this.inContext = captureContext();
     this.#name = options.name === undefined ? undefined : nameGiven(options.name, "name");
@@ -215,7 +215,7 @@ export abstract class HandlerPool<Subject> implements AsyncDisposable, Running {
   protected start(): void {
     this.#running.add(this);
     this.isolation.join(this.#member);
-    if (this.isolation.pauses(this.#member)) this.#member.follow();
+    if (this.isolation.isPaused) this.#member.follow();
     if (this.#name !== undefined) {
       const named = { name: this.#name, of: this.#member.of };
       this.#freeName = takeWorkerName(named, this.#stopTaking, this.#caller.logger);

@@ -12,7 +12,7 @@
 import { contextVariable } from "../base/async-context.ts";
 import { limits } from "../base/limits.ts";
 import type { Logger } from "../base/logger.ts";
-import type { Clock, Timer } from "../base/time/clock.ts";
+import type { Clock } from "../base/time/clock.ts";
 import { pause } from "../base/time/pause.ts";
 
 /** A worker of the database. */
@@ -22,15 +22,13 @@ export interface Member {
   isTaking(): boolean;
   /** Resolves when the node has its settlements, and the work that was on its way. Never rejects. */
   settled(): Promise<void>;
-  /** {@link Isolation.pauses} may have changed. */
+  /** {@link Isolation.isPaused} may have changed. */
   follow(): void;
 }
 
 export interface Suspect {
   /** Such as `task 7`. */
   readonly name: string;
-  /** False if its subscription began below feature level 4. */
-  readonly isProvisional: boolean;
   /** Multiplies the time for which other suspects wait for it. Default 1. */
   readonly patience?: number;
   /** False once it is lost, or must not start for another reason. */
@@ -56,14 +54,11 @@ interface Turn {
 
 /** How often the line is checked for suspects that must go back. */
 const checkMs = 1_000;
-/** The pause of a worker that has given back a suspect, which is due again at once. */
-const postponeMs = 1_000;
 
 export class Isolation {
   readonly #clock: Clock;
   readonly #logger: Logger;
   readonly #members = new Set<Member>();
-  readonly #postponed = new Map<Member, Timer>();
   /** In order of arrival. */
   readonly #line = new Set<Turn>();
   readonly #running = new Set<Turn>();
@@ -89,8 +84,6 @@ export class Isolation {
 
   /** The member takes no more work, so its waiting suspects go back. */
   stopped(member: Member): void {
-    this.#postponed.get(member)?.cancel();
-    this.#postponed.delete(member);
     for (const turn of this.#running) if (turn.member === member) turn.stop.abort();
     this.recheck();
   }
@@ -106,9 +99,9 @@ export class Isolation {
     this.#members.delete(member);
   }
 
-  /** Whether the member must take and start no ordinary work. */
-  pauses(member: Member): boolean {
-    return this.#isPaused || this.#postponed.has(member);
+  /** Whether the members must take and start no ordinary work. */
+  get isPaused(): boolean {
+    return this.#isPaused;
   }
 
   /** Ordinary work or its settlement begins. Pass the result to {@link endWork}. */
@@ -124,8 +117,6 @@ export class Isolation {
   /** Runs the suspect in its turn, or gives it back. Never rejects. */
   async run(member: Member, suspect: Suspect): Promise<void> {
     if (!member.isTaking()) return suspect.giveBack();
-    // In the line, it would share the losses of the suspects before it.
-    if (!suspect.isProvisional && this.#isServing) return this.#postpone(member, suspect);
     const sinceMs = this.#clock.monotonicMs();
     const turn: Turn = {
       member,
@@ -254,19 +245,6 @@ export class Isolation {
     }
   }
 
-  async #postpone(member: Member, suspect: Suspect): Promise<void> {
-    const resume = (): void => {
-      this.#postponed.delete(member);
-      member.follow();
-    };
-    if (!this.#postponed.has(member))
-      this.#postponed.set(member, this.#clock.after(postponeMs, resume));
-    member.follow();
-    const round = this.beginWork();
-    await suspect.giveBack();
-    this.endWork(round);
-  }
-
   #pause(isPaused: boolean): void {
     if (isPaused === this.#isPaused) return;
     this.#isPaused = isPaused;
@@ -285,7 +263,7 @@ function mayStart({ member, suspect }: Turn): boolean {
 /** Without the node's confirmation a crash would not count, and could repeat for ever. */
 async function maybeBegin(turn: Turn): Promise<boolean> {
   try {
-    if (turn.suspect.isProvisional) await turn.suspect.begin(turn.stop.signal);
+    await turn.suspect.begin(turn.stop.signal);
   } catch {
     return false;
   }

@@ -14,8 +14,8 @@ export interface LastingOptions<Item> {
   wanted(): number;
   /** May throw the same errors that `ended` reports. */
   subscribe(credit: number, sink: SubscriptionSink<Item>, ahead?: number): Subscription;
-  /** The number of items that may be prefetched, given this unused credit; `undefined`: not sent. */
-  ahead?(credit: number): number | undefined;
+  /** The number of items that may be prefetched, given this unused credit. */
+  ahead?(credit: number): number;
   items(items: readonly Item[]): void;
   /** Resolves when all pending settlements have reached the node. */
   settled(): Promise<void>;

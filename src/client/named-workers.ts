@@ -4,8 +4,8 @@ import type { Logger } from "../base/logger.ts";
 /** Other copies and versions of the library share this key, and the type of its value. */
 const key = Symbol.for("truba.namedWorkers");
 
-/** Stops a worker. `of` names its queue, kind or workflow, except in version 0.6.0. */
-type Stop = (() => void) & { readonly of?: string };
+/** Stops a worker. `of` names its queue, kind or workflow. */
+type Stop = (() => void) & { readonly of: string };
 
 /** Stops the worker that had this name. Returns a function that frees the name again. */
 export function takeWorkerName(
@@ -16,7 +16,7 @@ export function takeWorkerName(
   const scope = globalThis as { [key]?: Map<string, Stop> };
   const workers = (scope[key] ??= new Map<string, Stop>());
   const earlier = workers.get(name);
-  if (earlier?.of !== undefined && earlier.of !== of)
+  if (earlier !== undefined && earlier.of !== of)
     logger.warn(
       {},
       `the worker of ${earlier.of} is stopped, because the worker of ${of} has taken its name "${name}"; give each worker of a process its own name`,

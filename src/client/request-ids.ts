@@ -1,7 +1,6 @@
 /**
  * Request ids that need no clock. `~CLIENT~N~B` is request N of a client that has received all
- * responses below N - B: `~CLIENT~7~2` lets the node forget requests 1 to 4. A 0.3.0 node treats
- * them as ordinary ids.
+ * responses below N - B: `~CLIENT~7~2` lets the node forget requests 1 to 4.
  */
 import { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";

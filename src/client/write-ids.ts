@@ -1,9 +1,6 @@
 /** Chooses the request id for each attempt of a write to the log (P3, P11). */
-import { hasCode } from "../base/errors.ts";
-import { supports } from "../base/feature-level.ts";
 import type { Clock } from "../base/time/clock.ts";
 import type { Channel } from "../protocol/channel.ts";
-import { isMalformed } from "./older-server.ts";
 import { repeatMaxMs, type RequestIds } from "./request-ids.ts";
 import type { LinedWrite } from "./write-lines.ts";
 
@@ -48,9 +45,7 @@ export class WriteIds {
 
   /** The id of a write whose first attempt begins. It must be {@link settle}d. */
   create(given: string | undefined, lined: LinedWrite): WriteId {
-    const hasOwn =
-      this.#channel.isLossless !== true &&
-      (given === undefined || (lined.isPipelined && this.#supportsOrder));
+    const hasOwn = this.#channel.isLossless !== true && (given === undefined || lined.isPipelined);
     if (given === undefined && !hasOwn) return noId;
     return {
       given,
@@ -72,21 +67,15 @@ export class WriteIds {
   beginAttempt({ own, given, number }: WriteId, lined: LinedWrite): string | undefined {
     lined.sent(number);
     const needsOrder = own !== undefined && (given !== undefined || lined.hasFollowed);
-    if (!needsOrder || !this.#supportsOrder) return given ?? own;
+    if (!needsOrder) return given ?? own;
     const numbers = lined.earlierNumbers();
     const earlier = numbers.length > 1 ? numbers.join(",") : (numbers[0] ?? 0);
     return given === undefined ? `${own} ${earlier}` : `${own} ${earlier} ${given}`;
   }
 
-  /** Whether the node has returned with an older version or older data, and rejects `sentId`. */
-  isTooNew(sentId: string | undefined, error: unknown): boolean {
-    if (this.#supportsOrder || sentId?.includes(" ") !== true) return false;
-    return isMalformed(error) || hasCode(error, "NOTSUPPORTED");
-  }
-
   /** Whether the node would recognize a repeat of this write. */
   isKnown({ given, own, sentMs, sentLogMs }: WriteId): boolean {
-    // A node of version 0.3.0 expires ids by log time, which jumps if its clock is set forward.
+    // Log time counts too, since it jumps if the node's clock is set forward.
     return (
       (given ?? own) !== undefined &&
       this.#clock.wallMs() - sentMs <= repeatMaxMs &&
@@ -97,9 +86,5 @@ export class WriteIds {
   /** Records that the write will not be resent. */
   settle({ number }: WriteId): void {
     if (number > 0) this.#ids.settle(number);
-  }
-
-  get #supportsOrder(): boolean {
-    return supports(this.#channel.level, "writeOrder");
   }
 }

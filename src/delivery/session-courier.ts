@@ -60,7 +60,7 @@ export class SessionCourier implements Courier<DeliveredSession> {
     const records = delivered.records.map(jsonBytes);
     for (let step = 0; held.fate === "held"; step++) {
       // Another request has opened the breaker, so release the session until the handler recovers.
-      if (step > 0 && this.#handler.breaker.isOpen && keeper.caller.supports("sessionTurns")) {
+      if (step > 0 && this.#handler.breaker.isOpen) {
         await keeper.release(held);
         return;
       }
@@ -100,9 +100,8 @@ export class SessionCourier implements Courier<DeliveredSession> {
     const keeper = this.#keeper;
     const facts = { id: held.session, attempt: keeper.failureNumber(delivered) };
     const afterMs = this.#handler.failed(error, facts);
-    if (error instanceof Unstored) await keeper.failToStore(held, afterMs, error.cause);
-    else if (isUncounted(error) && keeper.caller.supports("sessionTurns"))
-      await keeper.release(held, afterMs);
+    if (error instanceof Unstored) await keeper.failToStore(held, error.cause);
+    else if (isUncounted(error)) await keeper.release(held, afterMs);
     // The stack would show only this node's code.
     else await keeper.fail(held, afterMs, reasonOf(error), isFatalReply(error));
   }

@@ -28,16 +28,16 @@ export interface CallOptions {
 export interface TaskDemand {
   readonly queue: string;
   readonly leaseMs?: number;
-  /** Work that must run alone is delivered provisionally. Ignored below feature level 4. */
+  /** Work that must run alone is delivered provisionally. */
   readonly isolates?: boolean | undefined;
   readonly credit: number;
-  /** The part of the credit for tasks that cannot start immediately. Needs feature level 2. */
+  /** The part of the credit for tasks that cannot start immediately. */
   readonly ahead?: number | undefined;
-  /** Prefetches by the rule of a default worker. Not sent below feature level 4. */
+  /** Prefetches by the rule of a default worker. */
   readonly cautious?: boolean | undefined;
-  /** The leases outlast the connection. Needs feature level 4. */
+  /** The leases outlast the connection. */
   readonly detached?: boolean | undefined;
-  /** Names the worker to operators. Not sent below feature level 3, where a node may reject it. */
+  /** Names the worker to operators. */
   readonly name?: string | undefined;
 }
 
@@ -123,10 +123,8 @@ export interface Channel {
   readonly isLossless?: boolean;
   /** With `isLossless`: a write with the program's id may be refused, while later ones are not. */
   readonly lacksIdCapacity?: boolean;
-  /** The feature level that the node has reported. Default 1. */
+  /** The feature level that the node has reported. Default: `minLevel`. */
   readonly level?: number;
-  /** The node accepts the request id of a document change, but would apply a repeat again. */
-  readonly ignoresDocumentIds?: boolean;
   /** The node has last reported that it is ready, so a NOQUORUM concerns only some partitions. */
   readonly isNodeReady?: boolean;
   /** The log is in PostgreSQL, so the node does not take work back when it loses its quorum. */

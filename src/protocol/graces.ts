@@ -1,6 +1,6 @@
 /**
  * How long a cancel waits for steps that ignore their signal. Each grace is one `cancel` entry of
- * the run's inbox, with its milliseconds as data. Version 0.6.0 takes every entry for a default.
+ * the run's inbox, with its milliseconds as data.
  */
 import type { RunSignal } from "./verbs/workflow-fields.ts";
 

@@ -22,15 +22,8 @@ export interface ListedNode {
   readonly http?: string;
 }
 
-/** A response as a client reads it: nodes of earlier versions do not send the fields `Later`. */
-type OfAnyVersion<Response, Later extends keyof Response> = Omit<Response, Later> &
-  Partial<Pick<Response, Later>>;
-
-/** `health` came with version 0.6.0, and the other three with 0.5.0. */
-export type ClusterMemberStatus = OfAnyVersion<
-  MemberStatus,
-  "version" | "maxLevel" | "id" | "health"
->;
+/** A member in the response to TRUBA.NODES or TRUBA.MEMBERS. */
+export type ClusterMemberStatus = MemberStatus;
 
 export const heartbeat = {
   cluster: text("name of the cluster", { example: "Truba" }),
@@ -52,8 +45,8 @@ export const heartbeat = {
   ).optional(),
 };
 
-/** The response to HEARTBEAT. `level` came with version 0.5.0, and the other two with 0.4.0. */
-export type Heartbeat = OfAnyVersion<ValuesOf<typeof heartbeat>, "clusterId" | "ready" | "level">;
+/** The response to HEARTBEAT. */
+export type Heartbeat = ValuesOf<typeof heartbeat>;
 
 /** The location of a key in a cluster. */
 export interface KeyPlace {

@@ -15,7 +15,7 @@ export interface SqlTransaction {
 export interface AdaptedTransaction extends SqlTransaction {
   /** True if the library guarantees that a statement sent now runs in a transaction, or fails. */
   isKnownOpen?(): boolean;
-  /** A `pg` client that reported no transaction at the call. Version 0.6.0 accepted it (P9). */
+  /** A `pg` client that reported no transaction at the call. Its push gets a warning (P9). */
   readonly mayAutocommit?: boolean;
 }
 

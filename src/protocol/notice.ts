@@ -1,10 +1,7 @@
 /** A notification that a node pushes to a client about a task or session that the client holds. */
 import type { Lease, SessionHandle, WaitingSignal } from "./verbs/requests.ts";
 
-/**
- * Asks for the return of the queue's tasks that have not begun, or only of `tasks`. It must not
- * name a task and its lease, because version 0.6.0 would take that for a cancel.
- */
+/** Asks for the return of the queue's tasks that have not begun, or only of `tasks`. */
 interface Recall {
   readonly type: "recalled";
   readonly queue: string;

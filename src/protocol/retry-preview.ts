@@ -143,8 +143,7 @@ export function adviceIn(message: string): RetryAdvice | undefined {
   if (id === undefined || workflow === undefined) return undefined;
   return {
     run: { workflow, id },
-    // Version 0.7.0 spells out a request instead.
-    isChoice: outline.includes(remedyPhrases.choice) || /\bwith (only \[|from \$)/.test(outline),
+    isChoice: outline.includes(remedyPhrases.choice),
     from: namesAt(/\bfrom \$\d+/)?.[0],
     force: outline.includes(remedyPhrases.force),
   };

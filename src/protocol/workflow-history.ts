@@ -7,8 +7,7 @@
  * Workers write and replay the events; reads display them. Of all operations, only a retry
  * parses them.
  *
- * Version 0.5.0 ignores unknown fields, but cannot read a history with an unknown event. So a
- * {@link Note} is stored as a `failed` event that skips nothing, with its type in the field `note`.
+ * A {@link Note} is stored as a `failed` event that skips nothing, with its type in `note`.
  */
 import { TrubaError } from "../base/errors.ts";
 import { decodeCompact } from "./compact-event.ts";
@@ -45,7 +44,7 @@ export interface RecordedError {
   readonly name: string;
   readonly message: string;
   readonly code?: string;
-  /** The code was a number. Version 0.5.0 accepts only text in `code`. */
+  /** The code was a number, and `code` holds it as text. */
   readonly hasNumericCode?: true;
   /** Its stack frames, and those of its causes. */
   readonly stack?: string;

@@ -18,8 +18,8 @@ export function workflowOfKind(kind: string): string | undefined {
 }
 
 /**
- * The name by which a worker takes only the runs up to its version. It needs feature level 3, or
- * level 4 if it announces rules 3.
+ * The name by which a worker takes only the runs up to its version. Stored logs have every form of
+ * it, and a worker uses {@link takenKindWithTails}.
  */
 export function takenKind(workflow: string, version: number, hasRules3 = false): string {
   return `${kindOfWorkflow(workflow)} ${version}${hasRules3 ? " rules3" : ""}`;

@@ -7,9 +7,7 @@ import { silentLogger } from "../../src/base/logger.ts";
 import { type BullMq, type Job, type JobsOptions, withTruba } from "../../src/bullmq.ts";
 import { Queue as NativeQueue } from "../../src/client/queues/queue.ts";
 import { Task } from "../../src/client/queues/task.ts";
-import { open, type Truba, TrubaError } from "../../src/index.ts";
-import { TestNode } from "../client/test-node.ts";
-import { clientOf } from "../client/ways.ts";
+import { open, type Truba } from "../../src/index.ts";
 import { pluck } from "../support/checks.ts";
 
 suite("truba/bullmq beyond the comparison", { timeout: 60_000 }, () => {
@@ -141,40 +139,5 @@ suite("truba/bullmq beyond the comparison", { timeout: 60_000 }, () => {
     assert.deepEqual(pluck(jobs, "data"), [2_096, 2_098, 1_801]);
     const pages = await Promise.all(mock.calls.map(async ({ result }) => must(await result)));
     assert.deepEqual(pluck(pages, "length"), [2, 1]);
-  });
-
-  test("lists work with a server that has no offsets", async (t) => {
-    const queue = new front.Queue("old server");
-    await queue.addBulk(Array.from({ length: 1_100 }, (_, data) => ({ name: "a", data })));
-    const peek = Reflect.get(NativeQueue.prototype, "peek");
-    t.mock.method(NativeQueue.prototype, "peek", function (this: unknown, options: object) {
-      const refusal = new TrubaError("NOTSUPPORTED", "offset needs feature level 5");
-      return "offset" in options ? Promise.reject(refusal) : Reflect.apply(peek, this, [options]);
-    });
-    const jobs = [...(await queue.getWaiting(-2, -1)), ...(await queue.getWaiting(1_050, 1_050))];
-    assert.deepEqual(pluck(jobs, "data"), [1_098, 1_099, 1_050]);
-  });
-
-  test("at feature level 4, a job can be moved, but updateData and repeat.every are refused", async () => {
-    await using node = await TestNode.start({ maxLevel: 4 });
-    await using old = await clientOf(node, "over RESP");
-    const { Queue, Worker, WaitingError } = withTruba(old);
-    const queue = new Queue("q");
-    await assert.rejects(queue.add("a", 1, { repeat: { every: 1_000 } }), {
-      message: /^truba\/bullmq's repeat.every needs feature level 5/,
-    });
-    let runs = 0;
-    const worker = new Worker("q", async (job) => {
-      if (++runs > 1) return job.updateData(2);
-      await job.moveToWait();
-      throw new WaitingError();
-    }).on("error", () => {});
-    const failed = new Promise<Error>((resolve) =>
-      worker.on("failed", (_, error) => resolve(error)),
-    );
-    const job = await queue.add("a", 1, { attempts: 3 });
-    assert.match((await failed).message, /^truba\/bullmq's updateData needs feature level 5/);
-    assert.deepEqual([await job.getState(), runs], ["failed", 2]);
-    assert.deepEqual(pluck(await queue.getFailed(-1, -1), "id"), [job.id]);
   });
 });

@@ -8,7 +8,7 @@ import { type BullMq, type Worker, withTruba } from "../../src/bullmq.ts";
 import { Queue as NativeQueue } from "../../src/client/queues/queue.ts";
 import { open, type Truba, TrubaError } from "../../src/index.ts";
 import { TestNode } from "../client/test-node.ts";
-import { clientOf, ways } from "../client/ways.ts";
+import { clientOf } from "../client/ways.ts";
 import { until } from "../support/checks.ts";
 
 const idle = async (): Promise<void> => {};
@@ -149,16 +149,6 @@ suite("truba/bullmq in trouble", { timeout: 60_000 }, () => {
     const worker = new failed.Worker("q", idle, { autorun: false });
     worker.on("error", () => void worker.close());
     await assert.rejects(worker.run(), { retryable: false, message: /refused; restart/ });
-  });
-
-  test("feature level 3 is refused by the front's name, and no queue is created", async () => {
-    await using node = await TestNode.start({ maxLevel: 3 });
-    for (const way of ways) {
-      await using old = await clientOf(node, way);
-      const queue = new (withTruba(old).Queue)("q").on("error", () => {});
-      await assert.rejects(queue.add("a", 1), { message: /^truba\/bullmq needs feature level 4/ });
-      await assert.rejects(old.queue("q").count(), { code: "NOQUEUE" });
-    }
   });
 
   test("BullMQ's errors for a job that was not moved are refused, unlike others of their names", async () => {

@@ -233,40 +233,32 @@ for (const way of ways) {
 }
 
 suite("graceful shutdown of a node", () => {
-  for (const [maxLevel, fate] of [
-    [2, "returns the rest uncounted"],
-    [3, "reserves the rest"],
-  ] as const)
-    test(`at level ${maxLevel}, a stopping node waits for running work, delivers no more, and ${fate}`, async () => {
-      await using server = await TestNode.start({ maxLevel });
-      await using db = await connect(server.address);
-      const gate = new Gate();
-      const jobs = db.queue("default");
-      await jobs.push("finishes");
-      const worker = jobs.work({ onError() {} }, () => gate.opened);
-      await until(() => worker.inHand === 1);
-      await holdWork(db, "stopping", async () => {
-        const finished = server.node.finishWork(200);
-        await jobs.push("stays");
-        gate.open();
-        await finished;
-        await server.node.drain();
-      });
-      const read = server.node.requests;
-      const context = { owner: read.openOwner() };
-      const left = async (name: string, state: "waiting" | "leased" = "waiting") =>
-        (await read.call("queue.peek", { queue: name, state }, context)).tasks.map(
-          ({ payload, deliveries }) => `${Buffer.from(must(payload)).toString()} ${deliveries}`,
-        );
-      assert.deepEqual(await left("default"), ["stays 0"]);
-      if (maxLevel === 2) assert.deepEqual(await left("stopping"), ["worked 0", "consumed 0"]);
-      else assert.deepEqual(await left("stopping", "leased"), ["worked 1", "consumed 1"]);
-      const { sessions } = await read.call("session.list", {}, context);
-      assert.deepEqual(
-        [sessions[0]?.state, sessions[0]?.repeats],
-        maxLevel === 2 ? ["stored", 0] : ["active", 1],
-      );
+  test("a stopping node waits for running work, delivers no more, and reserves the rest", async () => {
+    await using server = await TestNode.start();
+    await using db = await connect(server.address);
+    const gate = new Gate();
+    const jobs = db.queue("default");
+    await jobs.push("finishes");
+    const worker = jobs.work({ onError() {} }, () => gate.opened);
+    await until(() => worker.inHand === 1);
+    await holdWork(db, "stopping", async () => {
+      const finished = server.node.finishWork(200);
+      await jobs.push("stays");
+      gate.open();
+      await finished;
+      await server.node.drain();
     });
+    const read = server.node.requests;
+    const context = { owner: read.openOwner() };
+    const left = async (name: string, state: "waiting" | "leased" = "waiting") =>
+      (await read.call("queue.peek", { queue: name, state }, context)).tasks.map(
+        ({ payload, deliveries }) => `${Buffer.from(must(payload)).toString()} ${deliveries}`,
+      );
+    assert.deepEqual(await left("default"), ["stays 0"]);
+    assert.deepEqual(await left("stopping", "leased"), ["worked 1", "consumed 1"]);
+    const { sessions } = await read.call("session.list", {}, context);
+    assert.deepEqual([sessions[0]?.state, sessions[0]?.repeats], ["active", 1]);
+  });
 });
 
 /**

@@ -31,7 +31,8 @@ test("writes above the in-flight limit wait in order, and aborted ones reject im
   const push = (number: number, signal?: AbortSignal): Promise<unknown> => {
     const payload = Buffer.alloc(4);
     payload.writeUInt32LE(number);
-    return caller.call("queue.push", { queue: "default", payload }, { signal });
+    // A push with a key is never batched.
+    return caller.call("queue.push", { queue: "default", payload, key: `k${number}` }, { signal });
   };
   const all = Array.from({ length: most + 1 }, (_, number) => push(number));
   const aborted = Promise.all(Array.from({ length: 20_000 }, () => push(most + 1, given.signal)));

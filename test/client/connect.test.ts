@@ -130,9 +130,8 @@ suite("the client over HTTP", () => {
     await consumer.return();
   });
 
-  test("a group that succeeds after its task was considered lost frees only one credit", async () => {
-    // At this level the task is lost together with its stream.
-    await using node = await TestNode.start({ maxLevel: 2 });
+  test("a group whose stream breaks before its response frees the credit of its task", async () => {
+    await using node = await TestNode.start();
     let breaking = new AbortController();
     await using db = await connectHttp(await node.httpUrl(), {
       async fetch(address, init) {
@@ -143,7 +142,7 @@ suite("the client over HTTP", () => {
         const response = await fetch(address, init);
         if (address.endsWith("/v1/batch")) {
           breaking.abort();
-          await until(() => first.value?.signal.aborted === true, "the task is lost");
+          await new Promise((resolve) => setImmediate(resolve));
         }
         return response;
       },

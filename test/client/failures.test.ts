@@ -3,8 +3,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { FatalError, queue, session, workflow } from "../../src/index.ts";
 import { pluck, until } from "../support/checks.ts";
-import { TestNode } from "./test-node.ts";
-import { clientOf, suiteWorld, ways } from "./ways.ts";
+import { suiteWorld, ways } from "./ways.ts";
 import { failing, workshop } from "./workflows/workshop.ts";
 
 class CardDeclined extends FatalError {
@@ -99,18 +98,5 @@ suite("where a run is", () => {
       [0, 200, 399].map((at) => step?.errors[at]?.stack !== undefined),
       [true, false, true],
     );
-  });
-
-  test("at feature level 2, runs and failing sessions work without the new fields", async () => {
-    await using node = await TestNode.start({ maxLevel: 2, sessions: [session("checkout")] });
-    await using db = await clientOf(node, "over RESP");
-    const [orders, checkouts] = [db.workflows("order"), db.sessions("checkout")];
-    orders.work(async (ctx) => (await ctx.step("a", () => 1)) + (await ctx.step("b", () => 2)));
-    assert.equal(await orders.result((await orders.start()).id), 3);
-    checkouts.handle(quiet, chargeCard);
-    const id = await checkouts.start("a");
-    await until(async () => (await checkouts.get(id)).state === "dead", "the session dies");
-    const { lastError, lastStack } = await checkouts.get(id);
-    assert.deepEqual([lastError, lastStack], ["declined: over the limit", undefined]);
   });
 });

@@ -58,21 +58,6 @@ suite("a partition without a majority", () => {
         assert.equal(world.whoGot("SUBSCRIPTION.LEAVE"), "");
       }));
 
-  test("does not close the connection of a worker that cannot reclaim", () =>
-    SpreadWorld.run(
-      "abcde",
-      async (world) => {
-        const outage = planOutage(world);
-        const { db } = await world.connect(outage.survivor, { discover: false });
-        const { tags } = outage;
-        const work = await RunningWork.start(db, { tags, until: (holds) => world.until(holds) });
-        await outage.begin();
-        await outage.end();
-        await work.assertRunsOnce();
-      },
-      { maxLevel: 2 },
-    ));
-
   test("lets new workers and schedules use the others, and gets their workflow when it returns", () =>
     SpreadWorld.run("abcde", async (world) => {
       const outage = planOutage(world);

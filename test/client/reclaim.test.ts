@@ -263,19 +263,6 @@ suite("a worker that cannot reclaim aborts its handlers", () => {
       full,
     ));
 
-  test("at once at feature level 2", () =>
-    SpreadWorld.run(
-      "a",
-      async (world) => {
-        const { work } = await startWork(world);
-        await world.restart("a", "kill", 100);
-        assert.deepEqual(work.aborted.sort(), work.names);
-        await world.pass(3_000);
-        assert.equal(work.started.length, 2 * work.names.length);
-      },
-      { ...full, maxLevel: 2 },
-    ));
-
   test("at once if the server returns with other data", () =>
     SpreadWorld.run(
       "a",

@@ -113,7 +113,7 @@ suite("retryable errors (P3, P7)", () => {
         push({ requestId: "order-17" }),
       );
       assert.deepEqual([error.code, error.retryable], ["UNKNOWNOUTCOME", true]);
-      assert.deepEqual([...new Set(requestIds)], ["order-17"]);
+      assert.match([...new Set(requestIds)].join(), /^~\S+ 0 order-17$/);
     }
     const clock = new VirtualClock();
     const channel = new FailingChannel(["UNKNOWNOUTCOME"]);

@@ -11,7 +11,7 @@ interface WorkSetup {
   readonly until: (holds: () => boolean) => Promise<void>;
   /** The body of a handler. Default: it waits for {@link RunningWork.assertRunsOnce}. */
   readonly body?: () => Promise<unknown>;
-  /** Whether each step emits a value, which must end up committed. It needs feature level 3. */
+  /** Whether each step emits a value, which must end up committed. */
   readonly emits?: boolean;
 }
 

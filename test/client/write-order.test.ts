@@ -113,7 +113,7 @@ function scripted(traits: Partial<Channel> = {}) {
         fail: (code) => (reject(new TrubaError(code, "as the test wants it")), clock.advance(0)),
       });
     });
-  const channel = { level: 5, serverNowMs: () => 0, close: async () => {}, call, ...traits };
+  const channel = { serverNowMs: () => 0, close: async () => {}, call, ...traits };
   const db = new Truba(
     channel as Channel,
     { clock, random: new SeededRandom(1) },
@@ -226,20 +226,6 @@ suite("P11: a line of writes", () => {
     assert.deepEqual(new Set(await Promise.all(calls)), new Set(["ok"]));
   });
 
-  test("is resent with plain ids to a node that has returned with an older version", async () => {
-    const { clock, channel, set, take } = scripted();
-    const calls = [set("a"), set("b", { requestId: "x".repeat(18) + "mine" })];
-    const [a, b] = take("a", "b");
-    channel.level = 4;
-    await a.succeed();
-    await b.fail("BADVALUE");
-    await clock.advance(100);
-    const [again] = take("b");
-    assert.equal(again.id, "mine");
-    await again.succeed();
-    assert.deepEqual(await Promise.all(calls), ["ok", "ok"]);
-  });
-
   test("does not retry a patch that a later one has overtaken", async () => {
     const { db, clock, take } = scripted();
     const calls = ["[1]", "[2]", "[3]"].map((text) => codeOf(db.document("d").patch(text)));
@@ -325,14 +311,4 @@ test("P11: an embedded push does not overtake one that waits for memory for its 
   idRoom.note(99, 0);
   await Promise.all(pushes);
   assert.deepEqual(pluck(await queue.peek(), "value"), [1, 2, 3]);
-});
-
-test("P11: a node below feature level 5 refuses an ordered id, and gets none", async () => {
-  const node = await TestNode.start({ maxLevel: 4 });
-  await using _ = { [Symbol.asyncDispose]: () => node.stop() };
-  await using db = await clientOf(node, "over RESP");
-  await Promise.all(upTo(3).map((n) => db.records().set("k", "x", { requestId: `id-${n}` })));
-  const context = { owner: node.node.requests.openOwner(), requestId: "~a-client-of-16-c~2~1 1" };
-  const write = node.node.requests.call("record.delete", { key: "k" }, context);
-  await assert.rejects(write, { code: "NOTSUPPORTED" });
 });

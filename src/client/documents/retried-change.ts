@@ -48,7 +48,6 @@ export function changeAttempts(parts: ChangeParts): (options: CallOptions) => Pr
     const dryRun = channel.call(verb, { ...change, dryRun: true }, options);
     const known = await dryRun.catch(ignoring("PATCHFAILED", "HASHCONFLICT"));
     if (known?.id !== undefined) return known;
-    if (channel.ignoresDocumentIds === true) throw unknown("the node does not support request ids");
     const ageMs = Math.max(clock.wallMs() - startMs, channel.serverNowMs() - startLogMs);
     return ageMs > repeatMaxMs ? findExpired(parts, startLogMs, options) : undefined;
   };

@@ -4,7 +4,7 @@
  * lease or silence timeout expires. Work delivered by a stream is released when the stream ends.
  */
 import { offAbort, onAbort } from "../../base/abort.ts";
-import { supports } from "../../base/feature-level.ts";
+import { minLevel } from "../../base/feature-level.ts";
 import type { Fetch } from "../../base/network/browser-fetch.ts";
 import { isError } from "../../base/realm.ts";
 import { afterSilence, type Clock, delayInTicks } from "../../base/time/clock.ts";
@@ -34,7 +34,7 @@ import {
   type Watching,
   type WatchSink,
 } from "../../protocol/channel.ts";
-import { levelAfter } from "../older-server.ts";
+import { levelAfter } from "../node-version.ts";
 import { answerOf, documentExchange, documentPath, wholeExchange } from "./http-documents.ts";
 import { HttpFailover, type NodeStatus } from "./http-failover.ts";
 import { giveBackSessions, giveBackTasks } from "../give-back.ts";
@@ -75,9 +75,8 @@ const failures = new Set([...partitionErrors, "NOCONNECTION", "SHUTTINGDOWN", "S
 
 export class HttpChannel implements Channel {
   readonly isUnreliable = true;
-  ignoresDocumentIds = false;
   moves = 0;
-  level = 1;
+  level = minLevel;
   isNodeReady = false;
   isOnDatabase = false;
   readonly #noticeListeners: ((notice: Notice) => void)[] = [];
@@ -130,11 +129,6 @@ export class HttpChannel implements Channel {
     return this.#failover.moving !== undefined;
   }
 
-  /** The query parameter, which a node below feature level 3 may reject. */
-  get #reclaims(): "true" | undefined {
-    return supports(this.level, "reclaim") ? "true" : undefined;
-  }
-
   async call<V extends Verb>(
     verb: V,
     request: RequestOf<V>,
@@ -157,9 +151,8 @@ export class HttpChannel implements Channel {
   }
 
   tasks(demand: TaskDemand, sink: SubscriptionSink<DeliveredTask>): HttpStream {
-    const { queue, leaseMs, credit, ahead } = demand;
+    const { queue, leaseMs, credit, ahead, name } = demand;
     const cautious = demand.cautious ? "true" : undefined;
-    const name = supports(this.level, "workerLists") ? demand.name : undefined;
     const query = queryText({
       credit,
       leaseMs,
@@ -167,8 +160,8 @@ export class HttpChannel implements Channel {
       cautious,
       detached: demand.detached ? "true" : undefined,
       name,
-      isolates: this.#isolates(demand),
-      reclaims: this.#reclaims,
+      isolates: demand.isolates ? "true" : undefined,
+      reclaims: "true",
     });
     const path = `/v1/queues/${encodeURIComponent(queue)}/tasks${query}`;
     return this.#stream(path, sink, (late) => {
@@ -186,14 +179,10 @@ export class HttpChannel implements Channel {
     const query = queryText({
       kinds: kinds.join(","),
       credit,
-      isolates: this.#isolates(demand),
-      reclaims: this.#reclaims,
+      isolates: demand.isolates ? "true" : undefined,
+      reclaims: "true",
     });
     return this.#stream(`/v1/sessions/due${query}`, sink, (late) => giveBackSessions(this, late));
-  }
-
-  #isolates({ isolates }: TaskDemand | SessionDemand): string | undefined {
-    return isolates === true && supports(this.level, "isolation") ? "true" : undefined;
   }
 
   where(key: string, options?: CallOptions): Promise<KeyPlace> {
@@ -250,8 +239,6 @@ export class HttpChannel implements Channel {
     await this.#failover.check(url, status);
     this.#time.stamped(status.timeMs, asked);
     this.level = levelAfter(this.level, status);
-    // Version 0.3.0 has no cluster id. It also ignores the request ids of document changes.
-    this.ignoresDocumentIds = status.clusterId === undefined;
     this.isNodeReady = status.ready;
     this.isOnDatabase = status.database !== undefined;
     if (!status.ready) this.#failover.failed(url);
@@ -302,8 +289,6 @@ export class HttpChannel implements Channel {
   ): HttpStream {
     if (this.#state !== "open") throw channelClosed();
     const stream = new HttpStream({
-      countsLaterCrash: tooLate !== undefined && supports(this.level, "isolation"),
-      confirmsStop: supports(this.level, "stoppedEvent"),
       clock: this.#options.clock,
       open: async (signal) => {
         const chosen = this.#nodeChosen();
@@ -315,7 +300,6 @@ export class HttpChannel implements Channel {
         for (const listener of this.#noticeListeners) listener(notice);
       },
       tooLate: tooLate && ((items) => tooLate(items as readonly Item[])),
-      reclaims: tooLate !== undefined && this.#reclaims !== undefined,
       sink: {
         items: (items: readonly Item[]) => sink.items(items),
         ended: (error) => {

@@ -1,6 +1,7 @@
 /**
- * Documents over HTTP at `/v1/documents/NAME`: JSON as body, hash as ETag, counts in headers. The
- * library uses these routes because servers before 0.5.0 lack `POST /v1/doc.*`.
+ * Documents over HTTP at `/v1/documents/NAME`: JSON as body, hash as ETag, counts in headers. Unlike
+ * with `POST /v1/doc.*`, a browser can revalidate a document that it has cached, and a proxy can
+ * grant access by the name in the path.
  */
 import type { DocumentView } from "../../protocol/documents.ts";
 import type { DocumentRequest, RequestOf } from "../../protocol/verbs/requests.ts";
@@ -22,8 +23,6 @@ export function documentExchange(asked: DocumentRequest): HttpExchange {
       return read(path + queryText({ at: request.at }));
     case "doc.history": {
       const { document: _, ...query } = request;
-      // Before version 0.6.0 the route rejects 0, which the verb reads as 1.
-      if (query.from === 0) query.from = 1;
       return read(`${path}/history${queryText(query)}`);
     }
     case "doc.conflicts":

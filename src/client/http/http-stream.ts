@@ -30,14 +30,11 @@ export interface HttpStreamParts {
   /** Sends a request about the subscription. */
   send(sent: HttpExchange): Promise<unknown>;
   notice(notice: Notice): void;
-  /** Set if the stream delivers tasks or sessions. Gives back those that arrive after `close`. */
+  /**
+   * Set if the stream delivers tasks or sessions, which the node reserves for a reclaim. Gives back
+   * those that arrive after `close`.
+   */
   readonly tooLate: ((items: readonly unknown[]) => Promise<void>) | undefined;
-  /** True if the node was asked to reserve them for a reclaim. */
-  readonly reclaims: boolean;
-  /** True if the node can stop deliveries, and still count a later crash. */
-  readonly countsLaterCrash: boolean;
-  /** True if the node can send the event `stopped` after the last item. */
-  readonly confirmsStop: boolean;
   readonly sink: SubscriptionSink<unknown>;
   /** The stream has ended. */
   over(): void;
@@ -77,8 +74,12 @@ export class HttpStream implements Subscription {
     this.#lastItem = new Promise((resolve) => (this.#onLastItem = resolve));
   }
 
+  get #holdsWork(): boolean {
+    return this.#parts.tooLate !== undefined;
+  }
+
   get reclaim(): SendReclaim | undefined {
-    return this.#parts.reclaims ? this.#reclaim : undefined;
+    return this.#holdsWork ? this.#reclaim : undefined;
   }
 
   readonly #reclaim: SendReclaim = async (verb, request, options) => {
@@ -136,9 +137,8 @@ export class HttpStream implements Subscription {
 
   /** Closes gracefully, so that items in flight are returned uncounted. */
   async finish(maxMs: number): Promise<void> {
-    if (this.#parts.tooLate !== undefined) {
-      const mustRepeat =
-        this.#state === "closing" && this.#parts.countsLaterCrash && !this.#isFinishing;
+    if (this.#holdsWork) {
+      const mustRepeat = this.#state === "closing" && !this.#isFinishing;
       this.#isFinishing = true;
       if (mustRepeat) this.#flush();
       else this.close();
@@ -222,14 +222,9 @@ export class HttpStream implements Subscription {
   }
 
   async #stop(path: string): Promise<void> {
-    const isWorking = this.#parts.countsLaterCrash && !this.#isFinishing;
-    const { confirmsStop } = this.#parts;
-    const query = queryText({
-      working: isWorking ? "true" : undefined,
-      confirm: confirmsStop ? "true" : undefined,
-    });
+    const isWorking = this.#holdsWork && !this.#isFinishing;
+    const query = queryText({ working: isWorking ? "true" : undefined, confirm: "true" });
     await this.#parts.send({ method: "DELETE", path: path + query }).catch(this.#onLastItem);
-    if (!confirmsStop) this.#onLastItem();
     if (!isWorking) this.#onStopped();
   }
 
@@ -248,7 +243,7 @@ export class HttpStream implements Subscription {
 
   /** Like {@link end}, but first asks the node at `url`, which may be running, to reserve items. */
   leave(url: string, error: TrubaError): void {
-    if (!this.#parts.reclaims || this.#id === undefined) return this.end(error);
+    if (!this.#holdsWork || this.#id === undefined) return this.end(error);
     const path = `/v1/subscriptions/${this.#id}?reserve=true`;
     const untilMs = this.#parts.clock.monotonicMs() + 1_000;
     void this.#tell({ method: "DELETE", url, path, untilMs }).then(() => this.end(error));
@@ -257,8 +252,7 @@ export class HttpStream implements Subscription {
   /** Ends the stream and reports the error to the sink. */
   end(error: TrubaError): void {
     // The handlers of a stopping worker still need their items.
-    const isReported =
-      this.#state === "open" || (this.#state === "closing" && this.#parts.reclaims);
+    const isReported = this.#state === "open" || (this.#state === "closing" && this.#holdsWork);
     this.#endedBy ??= error;
     this.#abort();
     if (isReported) this.#parts.sink.ended(error);

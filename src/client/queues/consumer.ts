@@ -78,8 +78,7 @@ export class Consumer<Out, ResultInput = unknown>
       new TaskFeed(parts, feed, {
         ready: () => {
           listener.ready();
-          // Over HTTP, an older node would excuse every crash after the return of the tasks.
-          if (this.#reader.feed.isCautious) this.#reader.feed.checkOverdue();
+          this.#reader.feed.checkOverdue();
         },
         ended: (error) => listener.ended(error),
       });

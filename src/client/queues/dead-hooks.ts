@@ -198,7 +198,6 @@ export class DeadHooks {
     return this.#worker.runAlone({
       name: `onDead for task ${task.task}`,
       // A loss in the line does cost it a start, but it has enough of them.
-      isProvisional: true,
       mayStart: () => !isWithdrawn,
       begin: async (signal) => {
         isWithdrawn = (await this.#report("extend", [task], signal)).lost.length > 0;

@@ -64,7 +64,6 @@ export class HeldTask implements Placed {
   readonly isLast: boolean;
   /** See `isolation.ts`. */
   readonly isSuspect: boolean;
-  readonly isProvisional: boolean;
   readonly pushedAtMs: number;
   readonly expiresAtMs: number | undefined;
   readonly payload: Uint8Array;
@@ -113,7 +112,6 @@ export class HeldTask implements Placed {
     this.losses = delivered.losses ?? 0;
     this.isLast = delivered.last === true;
     this.isSuspect = delivered.alone === true && holder?.isolates === true;
-    this.isProvisional = delivered.provisional === true;
     this.pushedAtMs = delivered.pushedAtMs;
     this.expiresAtMs = delivered.expiresAtMs;
     this.payload = delivered.payload;

@@ -11,11 +11,7 @@ import { limits } from "../../base/limits.ts";
 import { PlacedSet } from "../../base/placed-set.ts";
 import type { Notice } from "../../protocol/notice.ts";
 import { reasonOf, unsettledTask, unstoredResult } from "../../protocol/reason.ts";
-import {
-  type DeliveredTask,
-  type RequestOf,
-  unstartedFields,
-} from "../../protocol/verbs/requests.ts";
+import type { DeliveredTask, RequestOf } from "../../protocol/verbs/requests.ts";
 import { type Caller, isDiskFull, isNodeFull, isUnstorable } from "../caller.ts";
 import type { Loss, SendReclaim } from "../../protocol/channel.ts";
 import { SchemaWatch } from "../definition-hints.ts";
@@ -269,8 +265,7 @@ export class LeaseKeeper {
       held.drop();
       return this.#untrack(held);
     }
-    const { level } = this.caller.channel;
-    this.#drop(held, held.isUnstarted ? unstartedFields(level) : { uncounted: true });
+    this.#drop(held, held.isUnstarted ? { unstarted: true } : { uncounted: true });
   }
 
   lose(held: HeldTask, error: Error): void {
@@ -372,10 +367,9 @@ export class LeaseKeeper {
               unsettled().filter((held) => held.keepsLease),
               send,
             );
-            const unstarted = unstartedFields(this.caller.channel.level);
             this.#nackLater(
               gone.filter((held) => held.isUnstarted),
-              unstarted,
+              { unstarted: true },
             );
             this.#nackLater(
               gone.filter((held) => !held.isUnstarted),

@@ -1,6 +1,6 @@
 /**
  * Sends consecutive pushes with the same queue and options as one request, which has one request
- * id. Each push gets its own outcome. From feature level 5 on, their groups may differ.
+ * id. Each push gets its own outcome. Their groups may differ.
  *
  * A batch leaves in the next microtask, so it never waits for the event loop. Any other request of
  * the client sends it first, which keeps the order of the calls.
@@ -12,15 +12,12 @@ import { present, without } from "../../base/present.ts";
 import type { Pushed } from "../../protocol/results/queue-results.ts";
 import type { RequestOf, ResponseOf } from "../../protocol/verbs/requests.ts";
 import { verbs } from "../../protocol/verbs/verbs.ts";
-import { isMalformed } from "../older-server.ts";
 import { payloadTooLarge } from "./push-limits.ts";
 
 type Push = RequestOf<"queue.push">;
 
 /** Sends checked requests at once, and retries them. */
 interface PushSender {
-  supportsBatches(): boolean;
-  supportsGroups(): boolean;
   sendOne(push: Push): Promise<Pushed>;
   sendBatch(batch: RequestOf<"queue.pushbatch">): Promise<ResponseOf<"queue.pushbatch">>;
 }
@@ -49,7 +46,7 @@ export class PushBatches {
   accepts(push: Push): boolean {
     if (push.payload.length > limits.batchedPushMaxBytes) return false;
     for (const name in push) if (!batchedFields.has(name)) return false;
-    return this.#sender.supportsBatches();
+    return true;
   }
 
   /** The payload must not change any more. */
@@ -66,12 +63,18 @@ export class PushBatches {
     if (batch.length === 0) return;
     this.#open = [];
     this.#openBytes = 0;
-    if (batch.length === 1) return this.#sendEach(batch);
+    if (batch.length === 1) {
+      const { push, resolve, reject } = must(batch[0]);
+      this.#sender.sendOne(push).then(resolve, reject);
+      return;
+    }
     const request = requestOf(batch.map(({ push }) => push));
     this.#sender
       .sendBatch(request)
       .then((response) => answer(batch, response))
-      .catch((error: unknown) => this.#fail(batch, error, request.groups !== undefined));
+      .catch((error: unknown) => {
+        for (const { reject } of batch) reject(error instanceof TrubaError ? copyOf(error) : error);
+      });
   }
 
   #fits(push: Push): boolean {
@@ -82,22 +85,8 @@ export class PushBatches {
       this.#openBytes + push.payload.length <= limits.pushBatchMaxBytes &&
       hasOptionsOf(push, first) &&
       hasOptionsOf(first, push) &&
-      (push.group === first.group ||
-        (isOneLine(push.group) && isOneLine(first.group) && this.#sender.supportsGroups()))
+      (push.group === first.group || (isOneLine(push.group) && isOneLine(first.group)))
     );
-  }
-
-  #sendEach(batch: readonly PendingPush[]): void {
-    for (const { push, resolve, reject } of batch) this.#sender.sendOne(push).then(resolve, reject);
-  }
-
-  #fail(batch: readonly PendingPush[], error: unknown, hasGroups: boolean): void {
-    const isTruba = error instanceof TrubaError;
-    const isUnknownVerb = isMalformed(error) || (isTruba && error.code === "NOTSUPPORTED");
-    // The node has returned with an older version or older data while the batch was waiting.
-    const isSupported = hasGroups ? this.#sender.supportsGroups() : this.#sender.supportsBatches();
-    if (isUnknownVerb && !isSupported) return this.#sendEach(batch);
-    for (const { reject } of batch) reject(isTruba ? copyOf(error) : error);
   }
 }
 

@@ -8,7 +8,6 @@ import { canonicalRequestId } from "../../protocol/request-id-spelling.ts";
 import { slotOfName } from "../../slots/slots.ts";
 import type { Caller, TurnOptions, WriteOptions } from "../caller.ts";
 import { refusalOf } from "../group.ts";
-import { notSupported } from "../older-server.ts";
 import { whenReady } from "../values.ts";
 import { PushEachError } from "./push-each-error.ts";
 import type { PushRequest } from "./push-items.ts";
@@ -24,7 +23,6 @@ export function pushInParts(
   options: WriteOptions,
 ): Promise<Pushed[]> {
   const parts = whenReady(requests, partsOf);
-  const isLong = (ready: readonly unknown[]) => ready.length > 1 || !caller.supports("pushEach");
   if (!(parts instanceof Promise) && !isLong(parts))
     return pushParts(caller, { queue, parts }, options);
   return caller.unready.inTurn(
@@ -36,13 +34,16 @@ export function pushInParts(
   );
 }
 
+function isLong(parts: readonly unknown[]): boolean {
+  return parts.length > 1;
+}
+
 async function pushParts(
   caller: Caller,
   { queue, parts }: { readonly queue: string; readonly parts: readonly (readonly PushRequest[])[] },
   { requestId, signal, hasTurn }: TurnOptions,
 ): Promise<Pushed[]> {
-  // A client that is still connecting knows the feature level only after a response.
-  if (parts.length > 1 || !caller.supports("pushEach")) {
+  if (isLong(parts)) {
     const settings = await caller
       .call("queue.stats", { queue }, { signal })
       .catch((error: unknown) => {
@@ -50,7 +51,6 @@ async function pushParts(
           ? new PushEachError(error, { hasRequestId: requestId !== undefined })
           : error;
       });
-    if (!caller.supports("pushEach")) throw notSupported("pushEach", "pushEach");
     checkItems(parts.flat(), settings, caller.clock.wallMs());
   }
   signal?.throwIfAborted();

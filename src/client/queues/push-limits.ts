@@ -6,7 +6,6 @@
  * queue's real settings. All other pushes need no node.
  */
 import { TrubaError } from "../../base/errors.ts";
-import { supports } from "../../base/feature-level.ts";
 import { limits } from "../../base/limits.ts";
 import type { Clock, Timer } from "../../base/time/clock.ts";
 import { priorityAdvice } from "../../protocol/priority-advice.ts";
@@ -45,8 +44,7 @@ export class PushLimits {
   /** Rejects with TrubaError BADVALUE, PAYLOADTOOLARGE or PRIORITYOUTOFRANGE. */
   async check({ verb, request }: AnyRequest, defined: Limits): Promise<void> {
     if (verb !== "queue.push" && verb !== "queue.pushmany") return;
-    if (supports(this.#channel.level, "earlyExpiryCheck"))
-      checkExpiry(request, this.#clock.wallMs());
+    checkExpiry(request, this.#clock.wallMs());
     const { queue, priority } = request;
     const push = {
       queue,

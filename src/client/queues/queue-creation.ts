@@ -4,7 +4,6 @@ import type { RequestOf } from "../../protocol/verbs/requests.ts";
 import { slotOfName } from "../../slots/slots.ts";
 import type { Caller, TurnOptions } from "../caller.ts";
 import { warnOfIgnoredSettings } from "../definition-hints.ts";
-import { notSupported } from "../older-server.ts";
 import type { CreateOptions } from "./queue-options.ts";
 import { restoredDefaults } from "./queue-policies.ts";
 
@@ -40,7 +39,7 @@ async function create(
   // The queue may have more priorities than the definition, and keeps them.
   const { implementation: _, order: __, priorityMin: ___, priorityMax: ____, ...own } = defined;
   if (alter)
-    await caller.call("queue.alter", { ...restoredDefaults(caller), ...own }, { signal, hasTurn });
+    await caller.call("queue.alter", { ...restoredDefaults(), ...own }, { signal, hasTurn });
   else await compareSettings(caller, own, options);
   return false;
 }
@@ -63,11 +62,7 @@ async function addPriorities(
   defined: Defined,
   { signal, hasTurn }: TurnOptions,
 ): Promise<void> {
-  if (!caller.supports("gainedPriorities")) {
-    const subject = `queue "${defined.queue}" already exists with another type, order or priority range, and adding priorities`;
-    throw new TrubaError("QUEUEEXISTS", notSupported("gainedPriorities", subject).message);
-  }
-  const request = { order: "lowest", ...restoredDefaults(caller), ...defined } as const;
+  const request = { order: "lowest", ...restoredDefaults(), ...defined } as const;
   await caller.call("queue.alter", request, { signal, hasTurn }).catch((cause: unknown) => {
     if (!hasCode(cause, "BADPRIORITYRANGE")) throw cause;
     throw new TrubaError("QUEUEEXISTS", cause.message, { cause });

@@ -1,11 +1,9 @@
 /** Converts the alterable settings of a queue from options to request fields. */
 import { TrubaError } from "../../base/errors.ts";
-import { reaches } from "../../base/feature-level.ts";
 import { present } from "../../base/present.ts";
 import { shown } from "../../base/shown-value.ts";
 import { type PolicyName, type PolicyRows, policies } from "../../protocol/verbs/queue-policies.ts";
 import type { QueuePolicies } from "../../protocol/verbs/requests.ts";
-import type { Caller } from "../caller.ts";
 import { type Duration, optionalMs } from "../duration.ts";
 import { type NamesOf, optionsOf } from "../options.ts";
 import {
@@ -70,11 +68,9 @@ export function policiesOf(changes: QueueChanges, queue: string): QueuePolicies 
   };
 }
 
-/** The defaults that `create` restores: those that the server knows, and that no worker sets. */
-export function restoredDefaults({ channel }: Caller): QueuePolicies {
-  const restored = policies.filter(
-    ({ name, level }) => name !== "onDead" && reaches(channel.level, level),
-  );
+/** The defaults that `create` restores: all but `onDead`, which a worker sets. */
+export function restoredDefaults(): QueuePolicies {
+  const restored = policies.filter(({ name }) => name !== "onDead");
   return Object.fromEntries(restored.map((policy) => [policy.name, policy.default]));
 }
 

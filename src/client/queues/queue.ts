@@ -24,7 +24,6 @@ import type { QueueDefinition } from "../definitions.ts";
 import { optionalMs } from "../duration.ts";
 import type { Running } from "../feed-reader.ts";
 import type { LeaseKeepers } from "./lease-keepers.ts";
-import { isMalformed } from "../older-server.ts";
 import { handlerGiven, optionsOf } from "../options.ts";
 import { eventsOf, type EventsOptions, type SeenEvents } from "./queue-events.ts";
 import {
@@ -473,14 +472,7 @@ export class Queue<In, Out = In, Result = unknown, ResultInput = unknown> {
    */
   async stats(options?: CallLimits): Promise<QueueStats> {
     const limited = optionsOf(options, limitNames, "stats");
-    const queue = this.name;
-    try {
-      return await this.#caller.call("queue.stats", { queue, health: true }, limited);
-    } catch (error) {
-      // A server before 0.8.0 does not know the field.
-      if (!isMalformed(error)) throw error;
-      return this.#caller.call("queue.stats", { queue }, limited);
-    }
+    return this.#caller.call("queue.stats", { queue: this.name, health: true }, limited);
   }
 
   /**

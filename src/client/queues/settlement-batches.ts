@@ -93,7 +93,7 @@ export class SettlementBatches {
   }
 
   ackWithResult(held: HeldTask, result: Uint8Array): Promise<void> {
-    if (result.length <= limits.batchedResultMaxBytes && this.#caller.supports("resultBatches"))
+    if (result.length <= limits.batchedResultMaxBytes)
       return this.#add(this.#batchOf(withResults), held, result);
     return this.#add(this.#open({ verb: "queue.ack", result }), held);
   }

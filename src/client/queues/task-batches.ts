@@ -137,10 +137,10 @@ export class TaskBatches<Out> {
 
   /**
    * A task must not die for the fault of another one, so a retry that is its last attempt gets a
-   * call of its own. Below feature level 4, that can be any retry.
+   * call of its own.
    */
   #runsAlone({ isSuspect, isLast, deliveries }: HeldTask): boolean {
-    return isSuspect || (deliveries > 1 && (isLast || !this.#host.caller.supports("taskLosses")));
+    return isSuspect || (deliveries > 1 && isLast);
   }
 
   #newBatch(inContext: InContext): Batch<Out> {

@@ -10,13 +10,12 @@ import { type Duration, optionalMs } from "../duration.ts";
 import type { FeedListener } from "../feed-reader.ts";
 import type { HeldTask, TaskHolder } from "./held-task.ts";
 import { LastingSubscription } from "../lasting-subscription.ts";
-import { isMalformed, notSupported } from "../older-server.ts";
 import type { LeaseKeeper } from "./lease-keeper.ts";
 
 export interface TaskFeedOptions {
   /** How many tasks the feed may buffer, given `started` unsettled ones. */
   capacity(started: number): number;
-  /** Whether to ask the node for the default rule of prefetching, if it has that. */
+  /** Whether to ask the node for the default rule of prefetching. */
   readonly cautious: boolean;
   /** If set, tasks that wait too long for a handler go back, and this is called. */
   readonly onOverdue?: (() => void) | undefined;
@@ -46,7 +45,6 @@ export class TaskFeed implements TaskHolder {
   /** The tasks of {@link #waiting} that are still held. */
   #bufferedCount = 0;
   #started = 0;
-  #isCautious = false;
   #overdueTimer: Timer | undefined;
   #drained = Promise.resolve();
 
@@ -74,11 +72,6 @@ export class TaskFeed implements TaskHolder {
     return this.#bufferedCount;
   }
 
-  /** Whether the node limits the size and the risk of the prefetched tasks. */
-  get isCautious(): boolean {
-    return this.#isCautious;
-  }
-
   /** Subscribes, or updates the credit of the subscription. */
   resume(): void {
     if (this.#subscription !== undefined) return this.handlersChanged();
@@ -88,14 +81,10 @@ export class TaskFeed implements TaskHolder {
     const subscription: LastingSubscription<DeliveredTask> = new LastingSubscription({
       caller,
       wanted: () => options.capacity(this.#started) - this.#bufferedCount,
-      subscribe: (credit, sink, ahead) => {
-        const cautious = (this.#isCautious = this.#wantsCaution);
-        return caller.channel.tasks({ ...this.#demand, credit, ahead, cautious }, sink);
-      },
-      ahead: (credit) => {
-        if (!caller.supports("prefetch")) return undefined;
-        return Math.max(0, credit + this.#bufferedCount - options.freeHandlers(this.#started));
-      },
+      subscribe: (credit, sink, ahead) =>
+        caller.channel.tasks({ ...this.#demand, credit, ahead, cautious: options.cautious }, sink),
+      ahead: (credit) =>
+        Math.max(0, credit + this.#bufferedCount - options.freeHandlers(this.#started)),
       items: (tasks) => this.#receive(tasks, subscription),
       settled: () => keeper.settled(),
       lost: (loss) => keeper.disconnected(loss, subscription),
@@ -105,11 +94,7 @@ export class TaskFeed implements TaskHolder {
         options.onMissing?.(error);
         return options.onMissing !== undefined;
       },
-      ended: (error) => {
-        const isTooOld =
-          this.isDetached && isMalformed(error) && !caller.supports("detachedWorkers");
-        this.#listener.ended(isTooOld ? notSupported("detachedWorkers", "detached") : error);
-      },
+      ended: (error) => this.#listener.ended(error),
     });
     this.#subscription = subscription;
   }
@@ -209,10 +194,6 @@ export class TaskFeed implements TaskHolder {
     return this.#drained.then(() => this.#keeper.settled());
   }
 
-  get #wantsCaution(): boolean {
-    return this.#options.cautious && this.#keeper.caller.supports("cautiousPrefetch");
-  }
-
   #receive(tasks: readonly DeliveredTask[], subscription: HeldTask["subscription"]): void {
     const nowMs = this.#keeper.caller.clock.monotonicMs();
     for (const task of tasks) {
@@ -222,11 +203,6 @@ export class TaskFeed implements TaskHolder {
       this.#waiting.push(held);
     }
     this.#bufferedCount += tasks.length;
-    // The feature level has changed since the subscription began.
-    if (this.#isCautious !== this.#wantsCaution) {
-      this.#unsubscribe();
-      this.resume();
-    }
     this.#listener.ready();
   }
 

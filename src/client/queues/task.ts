@@ -10,7 +10,6 @@ import { type Duration, optionalDelayMs, optionalMs } from "../duration.ts";
 import { givenRequest } from "../given-request.ts";
 import type { HeldTask } from "./held-task.ts";
 import { jsonText } from "../json-value.ts";
-import { notSupported } from "../older-server.ts";
 import { type NamesOf, optionsOf } from "../options.ts";
 import type { LeaseKeeper } from "./lease-keeper.ts";
 import type { NackFields } from "./settlement-batches.ts";
@@ -214,11 +213,7 @@ export class Task<Out, ResultInput = unknown> implements AsyncDisposable {
 
   /** Whether a failure of this delivery makes the task dead. */
   get isLast(): boolean {
-    const { caller } = this.#keeper;
-    // A node that was still catching up has reported too low a level, which must not fail the task.
-    const mayKnow = caller.supports("taskLosses") || caller.channel.isNodeReady === false;
-    if (this.#held.isLast || mayKnow) return this.#held.isLast;
-    throw notSupported("taskLosses", "task.isLast");
+    return this.#held.isLast;
   }
 
   get pushedAt(): Date {
@@ -317,7 +312,7 @@ export function nackFields(
 ): NackFields {
   const { delay, reason, dead, uncounted } = optionsOf(options, nackNames, "nack");
   const delayMs = optionalDelayMs(delay, "delay");
-  const isOfRun = held.idempotencyKey !== undefined && caller.supports("taskStops");
+  const isOfRun = held.idempotencyKey !== undefined;
   return present({
     delayMs,
     ...(reason === undefined ? undefined : caller.failureOf(reason)),

@@ -226,7 +226,7 @@ export class Worker<Out> extends HandlerPool<Task<unknown>> {
     if (this.#prefetch !== undefined) return Math.max(this.#prefetch, concurrency) - started;
     const prefetches = !this.#parts.isLimited && this.#batches === undefined;
     const count = prefetches ? this.#window.count(concurrency) : 0;
-    return this.#freeHandlers + (this.#feed.isCautious ? count : Math.min(count, concurrency));
+    return this.#freeHandlers + count;
   }
 
   #fill(): void {
@@ -278,7 +278,6 @@ export class Worker<Out> extends HandlerPool<Task<unknown>> {
     held.awaitsTurn = true;
     return this.runAlone({
       name: `task ${held.task}`,
-      isProvisional: held.isProvisional,
       mayStart: () => held.fate === "held" && !keeper.hasExpired(held),
       begin: (signal) => keeper.begin(held, signal),
       run: () => {

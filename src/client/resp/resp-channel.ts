@@ -5,7 +5,7 @@
  * connections to the leaders of partitions.
  */
 import { offAbort, onAbort } from "../../base/abort.ts";
-import { supports } from "../../base/feature-level.ts";
+import { minLevel } from "../../base/feature-level.ts";
 import { isBytes } from "../../base/realm.ts";
 import { afterSilence, delayInTicks, type Timer } from "../../base/time/clock.ts";
 import { TrubaError } from "../../base/errors.ts";
@@ -43,7 +43,7 @@ import {
 } from "../../protocol/channel.ts";
 import { Failover, type FailoverOptions } from "./failover.ts";
 import { giveBack, giveBackSessions, giveBackTasks } from "../give-back.ts";
-import { levelAfter } from "../older-server.ts";
+import { levelAfter } from "../node-version.ts";
 import { isOrdered } from "../write-targets.ts";
 import { LeaderLinks } from "./leader-links.ts";
 import { anySession, placeOfAtomic, placeOfRequest, type RequestPlace } from "./request-place.ts";
@@ -81,13 +81,13 @@ export class RespChannel implements Channel {
   readonly #failover: Failover;
   readonly #leaders: LeaderLinks;
   readonly #router: Router;
-  readonly #subscriptions = new RespSubscriptions(() => this.#level);
+  readonly #subscriptions = new RespSubscriptions();
   readonly #unsent: Unsent[] = [];
   readonly #lossListeners = new Map<(loss: Loss) => void, QueueLeases | undefined>();
   readonly #noticeListeners: ((notice: Notice) => void)[] = [];
   /** The latest heartbeat, which is kept while no node is reachable. */
   #heartbeat: Heartbeat | undefined;
-  #level = 1;
+  #level = minLevel;
   /** The address of the latest connection. */
   #address: string | undefined;
   #closed = false;
@@ -267,30 +267,23 @@ export class RespChannel implements Channel {
   }
 
   tasks(demand: TaskDemand, sink: SubscriptionSink<DeliveredTask>): RespSubscription {
-    const { queue, leaseMs, credit, ahead, name, isolates } = demand;
-    const lease = leaseMs === undefined ? [] : ["LEASE", secondsText(leaseMs)];
+    const { queue, leaseMs, credit, ahead, name, detached } = demand;
+    const words = ["QUEUE.SUBSCRIBE", queue];
+    if (leaseMs !== undefined) words.push("LEASE", secondsText(leaseMs));
+    words.push("COMPACT");
+    if (name) words.push("NAME", name);
+    if (demand.isolates === true) words.push("ISOLATES");
+    if (demand.cautious === true) words.push("CAUTIOUS");
+    if (detached === true) words.push("DETACHED");
     const tooLate = (tasks: readonly DeliveredTask[]) => giveBackTasks(this, queue, tasks);
-    const words = ["QUEUE.SUBSCRIBE", queue, ...lease];
-    const newerWords = ["COMPACT", ...(name ? ["NAME", name] : [])];
-    return this.#subscribe({
-      words,
-      newerWords,
-      isolates,
-      cautious: demand.cautious,
-      detached: demand.detached,
-      queue,
-      credit,
-      ahead,
-      sink,
-      tooLate,
-    });
+    return this.#subscribe({ words, detached, queue, credit, ahead, sink, tooLate });
   }
 
   sessions(demand: SessionDemand, sink: SubscriptionSink<DeliveredSession>): RespSubscription {
     const words = ["SESSION.SUBSCRIBE", demand.kinds.join(",")];
+    if (demand.isolates === true) words.push("ISOLATES");
     const tooLate = (late: readonly DeliveredSession[]) => giveBackSessions(this, late);
-    const { credit, isolates } = demand;
-    return this.#subscribe({ words, isolates, credit, sink, tooLate }, anySession);
+    return this.#subscribe({ words, credit: demand.credit, sink, tooLate }, anySession);
   }
 
   output(
@@ -410,8 +403,7 @@ export class RespChannel implements Channel {
     if (verb === "queue.pop") {
       const taken = await this.call(verb, now as typeof request, { signal, untilMs });
       if (taken.tasks.length > 0) return taken;
-      const detached = request.detached && supports(this.level, "detachedWorkers");
-      const demand = { ...request, credit, detached };
+      const demand = { ...request, credit };
       return { tasks: await firstItems((sink) => this.tasks(demand, sink), wait) };
     }
     if (verb === "session.take") {
@@ -500,7 +492,7 @@ export class RespChannel implements Channel {
   #lose(link: RespLink, reason: string, isFirst: boolean): void {
     const router = this.#router;
     router.changed();
-    const loss = { reclaim: supports(this.level, "reclaim") ? this.#reclaim : undefined };
+    const loss = { reclaim: this.#reclaim };
     // Report the loss of held work before any unknown outcome.
     for (const [listener, leases] of this.#lossListeners)
       if (leases && router.isActive ? router.holderOf(leases.queue) === link : isFirst)

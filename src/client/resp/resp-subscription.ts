@@ -1,12 +1,10 @@
 /** One subscription of a RESP channel: opened by a command, fed by pushes, closed by a command. */
 import { offAbort, onAbort } from "../../base/abort.ts";
-import { supports } from "../../base/feature-level.ts";
 import type { Clock } from "../../base/time/clock.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { YoungMap, YoungSet } from "../../base/young-map.ts";
 import { RespError, type RespReply } from "../../protocol/resp/resp-reply.ts";
 import type { Subscription, SubscriptionSink } from "../../protocol/channel.ts";
-import { levelAfter } from "../older-server.ts";
 import type { Unsent } from "./resp-call.ts";
 import type { RespLink } from "./resp-link.ts";
 import {
@@ -23,12 +21,7 @@ export interface RespSubscriptionParts {
   readonly words: readonly string[];
   /** The queue, for a subscription to tasks or events. */
   readonly queue?: string;
-  /** Options of the command that are left out below feature level 3. */
-  readonly newerWords?: readonly string[];
-  /** Left out below feature level 4. */
-  readonly isolates?: boolean | undefined;
-  /** Left out below feature level 4. */
-  readonly cautious?: boolean | undefined;
+  /** The leases of its tasks outlast the connection. */
   readonly detached?: boolean | undefined;
   /** Absent for a document, which needs none. */
   readonly credit?: number;
@@ -40,8 +33,6 @@ export interface RespSubscriptionParts {
 
 /** Keeps subscriptions by the id that their pushes name. */
 interface SubscriptionRegistry {
-  /** The feature level that the channel knows. */
-  level(): number;
   opened(link: RespLink, id: number): void;
   over(id: number | undefined): void;
 }
@@ -84,17 +75,9 @@ export class RespSubscription implements Subscription, Unsent {
   /** Subscribes over a connection. The channel reports the loss of that connection. */
   send(link: RespLink): void {
     if (this.#state !== "open") return;
-    const { words, credit, newerWords = [] } = this.#parts;
-    const level = levelAfter(this.#registry.level(), link.heartbeat ?? {});
-    const options = supports(level, "workerLists") ? [...newerWords] : [];
-    if (this.#parts.isolates === true && supports(level, "isolation")) options.push("ISOLATES");
-    if (this.#parts.cautious === true && supports(level, "cautiousPrefetch"))
-      options.push("CAUTIOUS");
-    if (this.#parts.detached === true) options.push("DETACHED");
+    const { words, credit } = this.#parts;
     this.#link = link;
-    link.write(
-      credit === undefined ? words : [...words, ...options, "CREDIT", ...this.#takeCredit()],
-    );
+    link.write(credit === undefined ? words : [...words, "CREDIT", ...this.#takeCredit()]);
     link.expect({ reply: (value) => this.#opened(link, value) });
   }
 
@@ -197,16 +180,10 @@ export class RespSubscription implements Subscription, Unsent {
 export class RespSubscriptions {
   readonly #all = new YoungSet<RespSubscription>();
   readonly #byId = new WeakMap<RespLink, YoungMap<number, RespSubscription>>();
-  readonly #level: () => number;
-
-  constructor(level: () => number) {
-    this.#level = level;
-  }
 
   add(parts: RespSubscriptionParts): RespSubscription {
     let ofLink: YoungMap<number, RespSubscription> | undefined;
     const subscription = new RespSubscription(parts, {
-      level: this.#level,
       opened: (link, id) => {
         ofLink = this.#byId.get(link) ?? new YoungMap();
         this.#byId.set(link, ofLink.set(id, subscription));

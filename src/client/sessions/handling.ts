@@ -153,9 +153,7 @@ export class Handling<In, Out = In> extends SessionPool<Session<never, unknown>>
     context.end();
   }
 
-  /** Below feature level 2, giving a session back would count as a repeat. */
   #mayStep({ alone }: DeliveredSession, isFirst: boolean): boolean {
-    if (!this.#parts.keeper.caller.supports("sessionTurns")) return true;
     if (this.yieldsToSuspect && alone !== true) return false;
     return !this.isPaused && (isFirst || this.isTaking);
   }
@@ -207,7 +205,7 @@ export class Handling<In, Out = In> extends SessionPool<Session<never, unknown>>
     if (held.fate !== "held") return;
     const { keeper } = this.#parts;
     const afterMs = this.backoff.delayMs(keeper.failureNumber(delivered), failure);
-    if (failure instanceof Unstored) await keeper.failToStore(held, afterMs, failure.cause);
+    if (failure instanceof Unstored) await keeper.failToStore(held, failure.cause);
     // A step that was interrupted by shutdown does not count as failed.
     else if (this.isClosed || (!this.isTaking && isNodeFull(failure))) await keeper.release(held);
     else await keeper.fail(held, afterMs, failure);

@@ -147,7 +147,7 @@ export class SessionKeeper {
     });
   }
 
-  /** Stores the session with an optional record, and resets its repeats. Needs feature level 2. */
+  /** Stores the session with an optional record, and resets its repeats. */
   sleep(
     held: HeldSession,
     { afterMs, last }: { readonly afterMs: number; readonly last?: LastRecord | undefined },
@@ -169,8 +169,8 @@ export class SessionKeeper {
   }
 
   /** The number of consecutive failures if this delivery fails too, for the back-off. */
-  failureNumber({ repeats, failures = 0 }: DeliveredSession): number {
-    return this.caller.supports("sessionTurns") ? failures + 1 : repeats;
+  failureNumber({ failures = 0 }: DeliveredSession): number {
+    return failures + 1;
   }
 
   /** Stores the session, with the error as its last one. A FatalError makes it dead. */
@@ -181,21 +181,19 @@ export class SessionKeeper {
     isFatal = error instanceof FatalError,
   ): Promise<unknown> {
     const failure = this.caller.failureOf(error);
-    if (isFatal && this.caller.supports("sessionTurns"))
-      return this.#leave(held, { next: "dead", ...failure });
-    return this.#leaveOrStore(held, "retry", { afterMs, ...failure });
+    if (isFatal) return this.#leave(held, { next: "dead", ...failure });
+    return this.#leave(held, { next: "retry", afterMs, ...failure });
   }
 
   /** Marks the session dead when a finished step cannot be recorded, so it is not repeated. */
-  failToStore(held: HeldSession, afterMs: number, error: unknown): Promise<unknown> {
-    if (!this.caller.supports("sessionTurns")) return this.fail(held, afterMs, error);
+  failToStore(held: HeldSession, error: unknown): Promise<unknown> {
     const reason = `its result cannot be stored: ${reasonOf(error)}`;
     return this.#leave(held, { next: "dead", reason });
   }
 
   /** Stores the session without counting this delivery. */
   release(held: HeldSession, afterMs = 0): Promise<unknown> {
-    return this.#leaveOrStore(held, "release", { afterMs });
+    return this.#leave(held, { next: "release", afterMs });
   }
 
   noticed(notice: Extract<Notice, SessionHandle>): void {
@@ -330,19 +328,6 @@ export class SessionKeeper {
       const { reason: _reason, stack: _stack, ...rest } = turn;
       return this.#leave(held, rest, options);
     });
-  }
-
-  /**
-   * Below feature level 2 there is only `store`, which counts a repeat and rounds up to a second.
-   */
-  #leaveOrStore(
-    held: HeldSession,
-    next: "retry" | "release",
-    fields: Pick<Turn, "afterMs" | "reason" | "stack">,
-  ): Promise<unknown> {
-    if (this.caller.supports("sessionTurns")) return this.#leave(held, { next, ...fields });
-    this.end(held, "stored");
-    return this.#write(held, "session.store", fields);
   }
 
   #write<V extends VerbOf<"session">>(

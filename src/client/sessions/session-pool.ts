@@ -113,7 +113,7 @@ export abstract class SessionPool<Subject> extends HandlerPool<Subject> {
   #take(delivered: DeliveredSession, touchEveryMs: number, from: Subscription): void {
     const held = this.#parts.keeper.hold(delivered, { detached: false, touchEveryMs });
     this.#held.set(held, from);
-    const round = isSuspect(delivered) ? undefined : this.isolation.beginWork();
+    const round = delivered.alone === true ? undefined : this.isolation.beginWork();
     void this.inContext(() => this.#admit(held, delivered)).finally(() => {
       if (round !== undefined) this.isolation.endWork(round);
       this.#parts.keeper.abandon(held);
@@ -126,12 +126,11 @@ export abstract class SessionPool<Subject> extends HandlerPool<Subject> {
 
   #admit(held: HeldSession, delivered: DeliveredSession): Promise<void> {
     const { keeper } = this.#parts;
-    if (!isSuspect(delivered))
+    if (delivered.alone !== true)
       return this.yieldsToSuspect ? this.#release(held) : this.handle(held, delivered);
-    const { session, run, repeats, provisional } = delivered;
+    const { session, run, repeats } = delivered;
     return this.runAlone({
       name: run === undefined ? `session ${session}` : `run "${run.id}"`,
-      isProvisional: provisional === true,
       // A run has losses to spare, so even one that crashes after hours is found before the limit.
       ...(run && { patience: 2 ** (repeats - limits.runLossesBeforeIsolationCount - 1) }),
       mayStart: () => held.fate === "held",
@@ -147,9 +146,4 @@ export abstract class SessionPool<Subject> extends HandlerPool<Subject> {
     // If this fails, the node stores the session when its silence timeout expires.
     await keeper.release(held).catch((error: unknown) => keeper.lose(held, error as Error));
   }
-}
-
-/** Below feature level 4 the node marks no suspects, but the repeats of a run are all losses. */
-export function isSuspect({ alone, run, repeats }: DeliveredSession): boolean {
-  return alone === true || (run !== undefined && repeats > limits.runLossesBeforeIsolationCount);
 }

@@ -13,13 +13,7 @@ import type {
   StoredResponse,
 } from "../../protocol/results/session-results.ts";
 import type { RequestOf, ResponseOf } from "../../protocol/verbs/requests.ts";
-import {
-  type Caller,
-  type CallLimits,
-  limitNames,
-  writeNames,
-  type WriteOptions,
-} from "../caller.ts";
+import { type CallLimits, limitNames, writeNames, type WriteOptions } from "../caller.ts";
 import { warnOfIgnoredSettings } from "../definition-hints.ts";
 import type { SessionDefinition } from "../definitions.ts";
 import { type Duration, optionalDelayMs, type Time } from "../duration.ts";
@@ -78,14 +72,9 @@ export function startRequest(kind: string, { tag, after }: StartOptions): Reques
   return { kind, afterMs, ...(tag === undefined ? {} : { tag }) };
 }
 
-/** The request of `signal`, without its record. Version 0.4.0 cannot check the kind. */
-export function signalRequest(
-  caller: Caller,
-  kind: string,
-  id: string,
-): RequestOf<"session.signal"> {
-  const session = nameGiven(id, "the id of a session");
-  return caller.supports("signalKindCheck") ? { session, kind } : { session };
+/** The request of `signal`, without its record. */
+export function signalRequest(kind: string, id: string): RequestOf<"session.signal"> {
+  return { session: nameGiven(id, "the id of a session"), kind };
 }
 
 /** Options of `create`. */
@@ -258,7 +247,7 @@ export class Sessions<In, Out = In> {
   async signal(id: string, data?: In, options?: WriteOptions): Promise<boolean> {
     const limited = optionsOf(options, writeNames, "signal");
     const { caller } = this.#keeper;
-    const named = signalRequest(caller, this.kind, id);
+    const named = signalRequest(this.kind, id);
     const request = whenReady(this.#dataOf(data), (fields) => ({ ...named, ...fields }));
     return (await caller.callWhenReady("session.signal", named, request, limited)).woken;
   }

@@ -2,7 +2,6 @@
 import { TrubaError } from "../../base/errors.ts";
 import type { RequestOf } from "../../protocol/verbs/requests.ts";
 import type { Caller, CallLimits } from "../caller.ts";
-import { withUpgradeAdvice } from "../older-server.ts";
 
 /**
  * Resolves with the error NOQUORUM if a partition has no majority. All others then have the
@@ -15,9 +14,7 @@ export function defineWhereAvailable(
 ): Promise<TrubaError | undefined> {
   return caller.retried(async (options) => {
     try {
-      const verb = "workflow.define";
-      const { channel } = caller;
-      await withUpgradeAdvice(channel.call(verb, request, options), channel, [{ verb, request }]);
+      await caller.channel.call("workflow.define", request, options);
       return undefined;
     } catch (error) {
       if (error instanceof TrubaError && error.code === "NOQUORUM") return error;

@@ -1,13 +1,12 @@
 /** Runs the code of a workflow: for each run that is due, or without effects for `check`. */
 import { must } from "../../base/assert.ts";
 import { errorText, TrubaError } from "../../base/errors.ts";
-import { maxLevel } from "../../base/feature-level.ts";
 import { limits } from "../../base/limits.ts";
-import { type Timer, checkAfter } from "../../base/time/clock.ts";
+import type { Timer } from "../../base/time/clock.ts";
 import { YoungSet } from "../../base/young-map.ts";
 import type { DeliveredSession } from "../../protocol/verbs/requests.ts";
 import { labelOfCall } from "../../protocol/workflow-history.ts";
-import { kindOfWorkflow, takenKind, takenKindWithTails } from "../../protocol/workflow-names.ts";
+import { kindOfWorkflow, takenKindWithTails } from "../../protocol/workflow-names.ts";
 import type { RunInfo, WorkflowSettings } from "../../protocol/results/workflow-results.ts";
 import { isFinished, workflowDefaults } from "../../protocol/verbs/workflow-fields.ts";
 import type { BackoffOptions } from "../backoff.ts";
@@ -87,7 +86,6 @@ export class WorkflowWorker extends SessionPool<FailingRun> {
   readonly #deliveries = new YoungSet<RunDelivery>();
   #sharedBudget: CacheBudget | undefined;
   #defineTimer: Timer | undefined;
-  #levelTimer: Timer | undefined;
 
   constructor(parts: WorkerParts, options: WorkflowWorkOptions) {
     const { definition } = parts;
@@ -149,7 +147,6 @@ export class WorkflowWorker extends SessionPool<FailingRun> {
 
   protected override unsubscribe(): void {
     this.#defineTimer?.cancel();
-    this.#levelTimer?.cancel();
     this.#host.cache.close();
     super.unsubscribe();
   }
@@ -159,28 +156,8 @@ export class WorkflowWorker extends SessionPool<FailingRun> {
   }
 
   protected override takenKind(): string {
-    const { keeper, definition, settings } = this.#host;
-    const hasRules3 = keeper.caller.supports("runRules3");
-    this.#levelTimer?.cancel();
-    if (!hasRules3) this.#awaitUpgrade();
-    if (keeper.caller.supports("historyTails"))
-      return takenKindWithTails(definition.name, settings.version);
-    return keeper.caller.supports("runLanes")
-      ? takenKind(definition.name, settings.version)
-      : super.takenKind();
-  }
-
-  /** Subscribes again once the level lets it announce rules 3. The runs in progress stay. */
-  #awaitUpgrade(): void {
-    const { caller } = this.#host.keeper;
-    if (!this.isTaking) return;
-    this.#levelTimer = checkAfter(caller.clock, limits.levelCheckMs, () => {
-      // Over HTTP, only reading the time refreshes the level.
-      caller.channel.serverNowMs();
-      if (!caller.supports("runRules3")) return this.#awaitUpgrade();
-      this.stopDeliveries();
-      this.takeWork();
-    });
+    const { definition, settings } = this.#host;
+    return takenKindWithTails(definition.name, settings.version);
   }
 
   /** A partition was unavailable for the definition, or the workflow was deleted since. */
@@ -217,9 +194,6 @@ export class WorkflowWorker extends SessionPool<FailingRun> {
     const { traceparent, run } = delivered;
     const work = { destination: definition.name, id: must(run).id, traceparent };
     return processing(keeper.caller, work, async () => {
-      const { channel } = keeper.caller;
-      // A node that was still catching up has reported too low a level, which could fail the run.
-      if (channel.level !== maxLevel && channel.isNodeReady === false) await channel.askTime?.();
       const memory = await recall(this.#host, held, delivered);
       if (memory === undefined) return;
       const delivery = new RunDelivery(this.#host, held, delivered, memory);

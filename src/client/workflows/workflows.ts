@@ -476,7 +476,7 @@ export class Workflows<Types extends WorkflowTypes = WorkflowTypes> {
   }
 
   /**
-   * Lists what a cancel would undo, and changes nothing. Needs a node of version 0.8.0 or later.
+   * Lists what a cancel would undo, and changes nothing.
    * @example console.table((await orders.cancelDryRun("order-7")).undos);
    */
   async cancelDryRun(id: string, options?: CallLimits): Promise<CancelDryRun> {

@@ -13,7 +13,7 @@ import type { OutcomeSink } from "../../partition/answer.ts";
 import type { WorkSource } from "../../partition/work-view.ts";
 import type { SessionDemand, TaskDemand } from "../../protocol/channel.ts";
 import type { Notice } from "../../protocol/notice.ts";
-import { partitionOfSlot, slotOfAscii } from "../../slots/slots.ts";
+import { partitionOfSlot } from "../../slots/slots.ts";
 import {
   type DeliveredSession,
   type DeliveredTask,
@@ -326,8 +326,7 @@ export class WorkDispatcher {
     const { tasks = [], sessions = [] }: TakenWork = taken;
     const operations = sessions.map((session) => giveBackOperation(session));
     if (tasks.length > 0) {
-      const { level } = this.#routeOf(slotOfAscii(must(queue)));
-      const request = giveBackRequest(must(queue), tasks, level);
+      const request = giveBackRequest(must(queue), tasks);
       operations.push(operationOf({ verb: "queue.nack", request }, { owner: detached, tag: "" }));
     }
     let leftCount = operations.length;

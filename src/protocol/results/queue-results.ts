@@ -78,7 +78,7 @@ export type QueueStats = {
   readonly maxEvents?: number;
   /** The maximum number of leased tasks in each group, if the queue sets it. */
   readonly groupConcurrency?: number;
-  /** Whether the queue is late, failing or slow. Absent in lists, and from nodes before 0.8.0. */
+  /** Whether the queue is late, failing or slow. Absent in lists. */
   readonly health?: QueueHealth;
 };
 

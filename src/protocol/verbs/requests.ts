@@ -4,7 +4,6 @@
  * Durations are in milliseconds, and fields named `…AtMs` are milliseconds since 1970. Ids, leases,
  * epochs and versions are operation numbers in their partition: positive integers below 2^53.
  */
-import { supports } from "../../base/feature-level.ts";
 import { TrubaError } from "../../base/errors.ts";
 import type { TypesOf } from "./verb-facts.ts";
 import { verbs } from "./verbs.ts";
@@ -69,7 +68,7 @@ export function isSearch(request: RequestOf<"queue.peek">): boolean {
   return match !== undefined || newest === true || state === "done" || state === "any";
 }
 
-/** Whether a search has fields that nodes before 0.8.0 do not know. */
+/** Whether a search selects tasks by their position or their priority. */
 export function isRange({ offset, hasPriority }: RequestOf<"queue.peek">): boolean {
   return offset !== undefined || hasPriority !== undefined;
 }
@@ -112,23 +111,12 @@ export function holdsWork(verb: Verb, request: object): boolean {
 }
 
 /** The request that returns tasks which reached no consumer, without counting their delivery. */
-export function giveBackRequest(
-  queue: string,
-  tasks: readonly Lease[],
-  level: number | undefined,
-): RequestOf<"queue.nack"> {
+export function giveBackRequest(queue: string, tasks: readonly Lease[]): RequestOf<"queue.nack"> {
   return {
     queue,
     leases: tasks.map(({ task, lease }) => ({ task, lease })),
-    ...unstartedFields(level),
+    unstarted: true,
   };
-}
-
-/** The options of a nack for tasks on which no work has begun. */
-export function unstartedFields(
-  level: number | undefined,
-): { unstarted: true } | { uncounted: true } {
-  return supports(level, "recalls") ? { unstarted: true } : { uncounted: true };
 }
 
 /** Whether a worker with an `onDead` hook has something to do, so that its wait ends. */

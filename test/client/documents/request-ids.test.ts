@@ -146,15 +146,6 @@ suite("request ids of document changes in the library", () => {
         assert.deepEqual((await list.history()).transactions[1]?.operations, append("pay"));
       });
 
-  test("P3: a patch is not resent to a node that ignores request ids", async () => {
-    await using node = await TestNode.start();
-    const client = await lossyClient(node, { applied: false, jumpMs: 0 }, 500);
-    await using db = client.db;
-    client.channel.ignoresDocumentIds = true;
-    await node.node.documents.put("list", "[]");
-    await assert.rejects(db.document("list").patch(append(1)), { code: "UNKNOWNOUTCOME" });
-  });
-
   test("P8: changes beyond the limit of writes in flight wait their turn, in order", async () => {
     await using node = await TestNode.start();
     await using db = await connect(node.address);

@@ -97,13 +97,12 @@ suite("Q90: the task of a detached worker outlasts its connection", () => {
       await assertRanOnce();
     });
 
-  test("the option is refused below feature level 4, and unless it is a boolean", async () => {
-    await using node = await TestNode.start({ maxLevel: 3 });
+  test("the option is refused unless it is a boolean", async () => {
+    await using node = await TestNode.start();
     for (const way of ways) {
       await using db = await clientOf(node, way);
       const work = (detached: boolean) =>
         db.queue("default").work({ detached, onError() {} }, () => {});
-      await assert.rejects(work(true).finished(), { code: "NOTSUPPORTED", message: /^detached/ });
       assert.throws(() => work("yes" as never), { code: "BADVALUE", message: /^detached/ });
     }
   });

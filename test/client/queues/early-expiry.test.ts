@@ -2,8 +2,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { limits } from "../../../src/base/limits.ts";
-import { TestNode } from "../test-node.ts";
-import { clientOf } from "../ways.ts";
 import { workshop } from "../workflows/workshop.ts";
 
 const never = { delay: "1d", expiry: "1h" } as const;
@@ -44,12 +42,5 @@ suite("a task that could never run", () => {
       await assert.rejects(jobs.move(task, time), refusal);
     assert.equal((await jobs.count()).waiting, 1);
     await jobs.move(task, { delay: "19m" });
-  });
-
-  test("it is accepted below level 4, as older replicas accept it", async () => {
-    await using node = await TestNode.start({ maxLevel: 3, gateway: false });
-    await using db = await clientOf(node, "in process");
-    const { task } = await db.queue("default").push("x", never);
-    await db.queue("default").move(task, { delay: "2d" });
   });
 });

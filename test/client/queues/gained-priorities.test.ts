@@ -2,8 +2,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { queue } from "../../../src/client/definitions.ts";
-import { TestNode } from "../test-node.ts";
-import { clientOf, suiteWorld, ways } from "../ways.ts";
+import { suiteWorld, ways } from "../ways.ts";
 
 const urgent = queue("mails", { priorities: { min: 0, max: 9 }, order: "highest", maxSize: 5 });
 
@@ -26,15 +25,5 @@ for (const way of ways)
       assert.deepEqual(texts, ["alarm", "reset", "news"]);
       const reversed = here.db.queue(queue("mails", { priorities: "any" })).create({ alter: true });
       await assert.rejects(reversed, { code: "QUEUEEXISTS", message: /keep the order "highest"/ });
-    });
-
-    test("below level 4, the errors advise the upgrade", async () => {
-      await using node = await TestNode.start({ maxLevel: 3, gateway: false });
-      await using db = await clientOf(node, way);
-      await db.queue("mails").create();
-      const [mails, message] = [db.queue(urgent), /truba upgrade finish/];
-      await assert.rejects(mails.create({ alter: true }), { code: "QUEUEEXISTS", message });
-      const altered = mails.alter({ priorities: "any", keepValues: true });
-      await assert.rejects(altered, { code: "NOTSUPPORTED", message });
     });
   });

@@ -2,17 +2,10 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";
-import { TrubaError } from "../../../src/base/errors.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { limits } from "../../../src/base/limits.ts";
-import { SystemRandom } from "../../../src/base/system-random.ts";
-import { SystemClock } from "../../../src/base/time/system-clock.ts";
-import { Truba } from "../../../src/client/truba.ts";
 import { VirtualClock, open, queue as defineQueue } from "../../../src/index.ts";
-import { LocalChannel } from "../../../src/node/local-channel.ts";
 import { troubleOf } from "../../../src/protocol/health-text.ts";
-import { TestNode } from "../test-node.ts";
-import { clientOf } from "../ways.ts";
 
 const minute = 60_000;
 const quiet = { onError() {} };
@@ -380,34 +373,6 @@ suite("retry all", () => {
     assert.deepEqual(seen, { failed: 2 * count, done: count });
     const { retrying, planned, failing } = await world.health();
     assert.deepEqual([retrying, planned, failing, await queue.retry()], [0, 1, undefined, 0]);
-  });
-});
-
-suite("older feature levels", () => {
-  test("retry needs feature level 5, and health does not", async () => {
-    await using node = await TestNode.start({ maxLevel: 4, gateway: false });
-    await using db = await clientOf(node, "in process");
-    const jobs = db.queue("default");
-    await jobs.push("a");
-    await must(await jobs.pop()).nack({ delay: "1h", reason: "down" });
-    await assert.rejects(jobs.retry(), { code: "NOTSUPPORTED", message: /feature level 5/ });
-    const { retrying, error } = must((await jobs.stats()).health);
-    assert.deepEqual([retrying, error?.reason], [1, "down"]);
-  });
-
-  test("stats work without health if the server does not know the flag", async () => {
-    await using node = await TestNode.start({ maxLevel: 4, gateway: false });
-    const clock = new SystemClock();
-    const channel = new LocalChannel(node.node, clock, () => Promise.resolve());
-    const call = channel.call.bind(channel);
-    channel.call = (verb, request, options) =>
-      "health" in request
-        ? Promise.reject(new TrubaError("ERR", "wrong number of arguments"))
-        : call(verb, request, options);
-    await using db = new Truba(channel, { clock, random: new SystemRandom() }, {});
-    await db.queue("default").push("a");
-    const { waiting, health } = await db.queue("default").stats();
-    assert.deepEqual([waiting, health], [1, undefined]);
   });
 });
 

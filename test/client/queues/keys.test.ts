@@ -4,8 +4,7 @@ import { suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";
 import { json, queue, type Queue } from "../../../src/index.ts";
 import { pluck } from "../../support/checks.ts";
-import { TestNode } from "../test-node.ts";
-import { clientOf, noTasks, suiteWorld, ways } from "../ways.ts";
+import { noTasks, suiteWorld, ways } from "../ways.ts";
 
 const definition = queue("jobs", {
   schema: json<string>(),
@@ -151,29 +150,5 @@ for (const way of ways)
       for (const [call, message] of calls)
         await assert.rejects(call, { code: "BADVALUE", message });
       assert.deepEqual(await jobs.count(), noTasks);
-    });
-
-    test("at feature level 2, what needs new rows is refused, and the rest works", async () => {
-      await using node = await TestNode.start({ maxLevel: 2 });
-      await using db = await clientOf(node, way);
-      const jobs = db.queue(queue("jobs", { keepValues: false }));
-      for (const created of [true, false])
-        assert.equal(await jobs.create({ alter: true }), created);
-      await jobs.push("a");
-      await (await jobs.pop())?.nack({ dead: true, reason: new Error("down") });
-      const [dead] = await jobs.peek({ match: "down" });
-      assert.deepEqual(pluck(dead?.failures ?? [], "stack"), [undefined]);
-      const calls = [
-        () => jobs.push("a", { key }),
-        () => jobs.cancel({ key }),
-        () => jobs.move({ key }, {}),
-        () => jobs.revive({ key }),
-        () => jobs.revive({ match: "a" }),
-        () => jobs.alter({ keepValues: true }),
-        () => db.queue(queue("other", { keepValues: true })).create(),
-        () => db.atomic((group) => void group.queue("jobs").push("a", { key })),
-      ];
-      for (const call of calls)
-        await assert.rejects(call, { code: "NOTSUPPORTED", message: /level 3/ });
     });
   });

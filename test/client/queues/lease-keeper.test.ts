@@ -10,13 +10,12 @@ import { Caller } from "../../../src/client/caller.ts";
 import type { Channel, SendReclaim } from "../../../src/protocol/channel.ts";
 import { LeaseKeeper } from "../../../src/client/queues/lease-keeper.ts";
 import type { NackFields } from "../../../src/client/queues/settlement-batches.ts";
-import { Task } from "../../../src/client/queues/task.ts";
 import type { DeliveredTask, Lease } from "../../../src/protocol/verbs/requests.ts";
 import { pluck } from "../../support/checks.ts";
 
 const hourMs = 3_600_000;
 
-function scripted(level = 3) {
+function scripted() {
   const clock = new VirtualClock();
   const sent: object[] = [];
   const answers: ((response: object) => void)[] = [];
@@ -25,7 +24,7 @@ function scripted(level = 3) {
     sent.push({ verb, tasks: pluck(leases, "task"), ...fields });
     return new Promise((resolve) => answers.push(resolve));
   };
-  const channel = { call, level, serverNowMs: () => 0 } as unknown as Channel;
+  const channel = { call, serverNowMs: () => 0 } as unknown as Channel;
   const caller = new Caller({ channel, clock, random: new SeededRandom(1), timeoutMs: hourMs });
   const keeper = new LeaseKeeper(caller, "q");
   return {
@@ -99,8 +98,8 @@ suite("the batching of results", () => {
   const together = { verb: "queue.ackmany", tasks: [1, 2], results };
   const apart = results.map((result, at) => ({ verb: "queue.ack", tasks: [at + 1], result }));
 
-  async function acknowledged(level: number, given = results) {
-    const script = scripted(level);
+  async function acknowledged(given = results) {
+    const script = scripted();
     const acks = given.map((result, at) => script.keeper.ack(script.hold(at + 1), result));
     const codes = Promise.all(acks.map((ack) => ack.catch(({ code }) => code)));
     await script.clock.advance(0);
@@ -109,20 +108,16 @@ suite("the batching of results", () => {
 
   test("small results share a request, and each gets its own outcome", async () => {
     const result = Buffer.alloc(limits.batchedResultMaxBytes + 1);
-    const { sent, answer, codes } = await acknowledged(4, [...results, result]);
+    const { sent, answer, codes } = await acknowledged([...results, result]);
     assert.deepEqual(sent, [together, { verb: "queue.ack", tasks: [3], result }]);
     await answer([2]);
     await answer();
     assert.deepEqual(await codes, [undefined, "LEASELOST", undefined]);
   });
 
-  test("results are sent apart below level 4", async () => {
-    assert.deepEqual((await acknowledged(3)).sent, apart);
-  });
-
   for (const code of ["MEMORYFULL", "DISKFULL", "TOOLARGE"] as const)
     test(`results are sent apart after ${code}`, async () => {
-      const { sent, refuse, answer, codes } = await acknowledged(4);
+      const { sent, refuse, answer, codes } = await acknowledged();
       await refuse(code);
       assert.deepEqual(sent, [together, ...apart]);
       await answer();
@@ -131,7 +126,7 @@ suite("the batching of results", () => {
     });
 
   test("results are sent apart if a full disk follows a lost response", async () => {
-    const { clock, sent, refuse, answer, codes } = await acknowledged(4);
+    const { clock, sent, refuse, answer, codes } = await acknowledged();
     await refuse("UNKNOWNOUTCOME");
     await clock.advance(limits.clientRetryMaxMs);
     await refuse("DISKFULL");
@@ -152,13 +147,4 @@ test("a fatal error is stored without its reason if a full disk follows a lost r
   assert.deepEqual(sent.slice(2), [{ verb: "queue.nack", tasks: [1], dead: true }]);
   await answer();
   await death;
-});
-
-test("isLast fails for a low feature level only once the node has caught up", () => {
-  const { keeper, hold } = scripted();
-  const task = new Task(hold(1), keeper, "value");
-  Object.assign(keeper.caller.channel, { isNodeReady: false });
-  assert.equal(task.isLast, false);
-  Object.assign(keeper.caller.channel, { isNodeReady: true });
-  assert.throws(() => task.isLast, { code: "NOTSUPPORTED" });
 });

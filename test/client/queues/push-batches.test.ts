@@ -118,11 +118,10 @@ test("P3: a batch whose response is lost takes effect once, with the same outcom
 });
 
 /** A caller whose channel notes the number of pushes in each request, and answers on demand. */
-function scriptedCaller(level: number) {
+function scriptedCaller() {
   const sent: (number | "close")[] = [];
   const pending: ((error?: Error) => void)[] = [];
   const channel = {
-    level,
     serverNowMs: () => 0,
     close: () => sent.push("close"),
     call(_verb: string, { payloads }: { payloads?: unknown[] }) {
@@ -139,11 +138,11 @@ function scriptedCaller(level: number) {
     for (let i = 0; i < count; i++)
       void caller.call("queue.push", { queue: "a", payload: Buffer.of(1), ...fields }, options);
   };
-  return { caller, channel, sent, pending, push };
+  return { caller, sent, pending, push };
 }
 
 test("only pushes with the same queue and options share a request, which precedes a close", () => {
-  const { caller, sent, push } = scriptedCaller(4);
+  const { caller, sent, push } = scriptedCaller();
   push(2);
   push(3, { queue: "b" });
   push(4, { queue: "b", priority: 1 });
@@ -152,22 +151,16 @@ test("only pushes with the same queue and options share a request, which precede
   assert.deepEqual(sent, [2, 3, 4, 8, 1, "close"]);
 });
 
-test("pushes of different groups share a request from feature level 5 on", () => {
-  const sizes = [4, 5].map((level) => {
-    const { caller, sent, push } = scriptedCaller(level);
-    for (const group of ["a", "b", "c", "two\nlines", "d", undefined])
-      push(2, group ? { group } : {});
-    void caller.close();
-    return sent.slice(0, -1);
-  });
-  assert.deepEqual(sizes, [
-    [2, 2, 2, 2, 2, 2],
-    [6, 2, 2, 2],
-  ]);
+test("pushes of different groups share a request", () => {
+  const { caller, sent, push } = scriptedCaller();
+  for (const group of ["a", "b", "c", "two\nlines", "d", undefined])
+    push(2, group ? { group } : {});
+  void caller.close();
+  assert.deepEqual(sent.slice(0, -1), [6, 2, 2, 2]);
 });
 
 test("a push with a signal, an id, a trace or a large payload is sent alone and at once", () => {
-  const { sent, push } = scriptedCaller(4);
+  const { sent, push } = scriptedCaller();
   push(2, {}, { signal: new AbortController().signal });
   push(2, {}, { requestId: "own" });
   push(2, { dedup: "same" });
@@ -177,7 +170,7 @@ test("a push with a signal, an id, a trace or a large payload is sent alone and 
 });
 
 test("each push of a batch counts towards the limit of writes in flight", async () => {
-  const { sent, pending, push } = scriptedCaller(4);
+  const { sent, pending, push } = scriptedCaller();
   push(2 * limits.clientWritesMaxCount);
   await nextTurn();
   const batchesCount = limits.clientWritesMaxCount / limits.pushBatchMaxCount;
@@ -185,15 +178,4 @@ test("each push of a batch counts towards the limit of writes in flight", async 
   pending[0]?.();
   await nextTurn();
   assert.equal(sent.length, batchesCount + 1);
-});
-
-test("a node below feature level 4 gets single pushes, also after it has refused a batch", async () => {
-  const { channel, sent, pending, push } = scriptedCaller(4);
-  push(2);
-  await nextTurn();
-  channel.level = 3;
-  pending[0]?.(new TrubaError("ERR", "unknown command"));
-  await nextTurn();
-  push(2);
-  assert.deepEqual(sent, [2, 1, 1, 1, 1]);
 });

@@ -9,7 +9,7 @@ import { PushEachError, RetryLater, connect, json, queue, workflow } from "../..
 import { eventually, pluck } from "../../support/checks.ts";
 import { LossyProxy } from "../lossy-proxy.ts";
 import { TestNode } from "../test-node.ts";
-import { clientOf, noTasks, suiteWorld, ways } from "../ways.ts";
+import { noTasks, suiteWorld, ways } from "../ways.ts";
 
 const definition = queue("jobs", { schema: json<number>(), keep: "1h", maxPayload: 5 });
 const key = "/é%&\u0001".repeat(170) + "last";
@@ -275,28 +275,5 @@ suite("options of a push", () => {
         code: "BADVALUE",
         message,
       });
-  });
-
-  test("feature level 3 refuses each new option", async () => {
-    await using node = await TestNode.start({ maxLevel: 3 });
-    await using db = await clientOf(node, "over RESP");
-    const jobs = db.queue("default");
-    const long = { key: "k".repeat(129) };
-    const options = [
-      { name: "n" },
-      { maxDeliveries: 0 },
-      { backoff: { max: 1 } },
-      { dedup: key },
-      long,
-    ];
-    for (const call of [
-      ...options.map((each) => () => jobs.push("x", each)),
-      () => jobs.cancel(long),
-      () => jobs.move(long, {}),
-      () => jobs.revive(long),
-      () => jobs.pushEach([{ value: "x" }]),
-    ])
-      await assert.rejects(call, { code: "NOTSUPPORTED", message: /level 4/ });
-    assert.deepEqual(await jobs.count(), noTasks);
   });
 });

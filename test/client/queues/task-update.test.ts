@@ -4,8 +4,7 @@ import { suite, test } from "node:test";
 import { z } from "zod";
 import { must } from "../../../src/base/assert.ts";
 import { queue } from "../../../src/index.ts";
-import { TestNode } from "../test-node.ts";
-import { clientOf, suiteWorld, ways } from "../ways.ts";
+import { suiteWorld, ways } from "../ways.ts";
 
 const definition = queue("jobs", { schema: z.string(), priorities: "any", maxPayload: 200_000 });
 
@@ -58,15 +57,5 @@ for (const way of ways)
       await assert.rejects(held.update({ value: "late" }), { code: "LEASELOST" });
       const stored = must(await jobs.task(task));
       assert.deepEqual([stored.value, stored.metadata], ["first", undefined]);
-    });
-
-    test("it needs feature level 5", async () => {
-      await using node = await TestNode.start({ maxLevel: 4 });
-      await using db = await clientOf(node, way);
-      await db.queue("default").push("first");
-      await assert.rejects(must(await db.queue("default").pop()).update({ value: "second" }), {
-        code: "NOTSUPPORTED",
-        message: /feature level 5/,
-      });
     });
   });

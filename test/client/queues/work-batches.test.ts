@@ -14,9 +14,8 @@ import {
   json,
   open,
 } from "../../../src/index.ts";
-import { pluck, until } from "../../support/checks.ts";
-import { TestNode } from "../test-node.ts";
-import { clientOf, noTasks } from "../ways.ts";
+import { pluck } from "../../support/checks.ts";
+import { noTasks } from "../ways.ts";
 
 const schema = json<number>();
 const numbers = (count: number) => Array.from({ length: count }, (_, at) => at);
@@ -269,22 +268,6 @@ suite("Q103: the end of a call", () => {
         [1, 2],
       ],
     );
-  });
-
-  test("below feature level 4, every retry runs alone", async (t) => {
-    const node = await TestNode.start({ maxLevel: 3 });
-    t.after(() => node.stop());
-    await using db = await clientOf(node, "over RESP");
-    const rows = db.queue("rows");
-    await rows.create();
-    await rows.pushMany(["a", "b"]);
-    const sizes: number[] = [];
-    const options = { size: 2, wait: "1h", backoff: { first: 1 }, onError() {} } as const;
-    await using _worker = rows.workBatches(options, ({ length }) => {
-      if (sizes.push(length) === 1) throw new Error("down");
-    });
-    await until(() => sizes.length === 3);
-    assert.deepEqual(sizes, [2, 1, 1]);
   });
 
   test("without a result schema, the returned value does not matter", async () => {

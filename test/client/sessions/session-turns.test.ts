@@ -4,15 +4,10 @@ import { suite, test } from "node:test";
 import { z } from "zod";
 import { must } from "../../../src/base/assert.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
-import { SystemRandom } from "../../../src/base/system-random.ts";
 import { VirtualClock } from "../../../src/base/time/virtual-clock.ts";
 import { json, session } from "../../../src/client/definitions.ts";
-import { Truba } from "../../../src/client/truba.ts";
-import { kindDefaults } from "../../../src/machines/sessions/kinds.ts";
-import { LocalChannel } from "../../../src/node/local-channel.ts";
 import { Gate, pluck, refusal, until } from "../../support/checks.ts";
 import { open } from "../../support/engine.ts";
-import { openNode } from "../../support/node-builder.ts";
 import { suiteWorld, ways } from "../ways.ts";
 
 for (const way of ways) {
@@ -177,30 +172,5 @@ suite("session back-off", () => {
     const waits = times.slice(6).map((ms, i) => ms - must(times[i + 5]));
     for (const [i, most] of [10, 20, 40, 80, 0, 10].entries())
       assert.ok(must(waits[i]) >= most / 2 && must(waits[i]) <= most + 1, waits.join());
-  });
-});
-
-suite("the library at feature level 1", () => {
-  test("at feature level 1 the library behaves like 0.4.0, and rejects only newer calls", async () => {
-    const world = { clock: new VirtualClock(), random: new SystemRandom(), logger: silentLogger };
-    const kinds = [{ ...kindDefaults, name: "job", number: 1, maxRepeats: 2 }];
-    const node = await openNode({ ...world, kinds, maxLevel: 1 });
-    await using db = new Truba(new LocalChannel(node, world.clock, () => node.stop()), world);
-    const jobs = db.sessions("job");
-    jobs.handle({ onError() {} }, ({ repeats }) => {
-      if (repeats === 1) throw new Error("once");
-      return { append: "b", store: 0 };
-    });
-    const id = await jobs.start("a", { after: "1h" });
-    await jobs.signal(id);
-    await db.queue("default").pushMany(["a", "b"]);
-    db.queue("default").work(() => {});
-    await world.clock.advance(5_000);
-    const { state, records } = await jobs.get(id);
-    assert.deepEqual([state, records.length], ["dead", 2]);
-    assert.deepEqual(await db.queue("default").peek(), []);
-    const own = await jobs.new();
-    for (const call of [jobs.remove(id), jobs.create(), own.sleep(1)].map(refusal))
-      assert.equal((await call).code, "NOTSUPPORTED");
   });
 });

@@ -14,8 +14,6 @@ import {
 import { Gate, refusal, until } from "../../support/checks.ts";
 import { deliveryWorld } from "../../delivery/delivery-world.ts";
 import { nameOn, SpreadWorld } from "../spread-world.ts";
-import { TestNode } from "../test-node.ts";
-import { clientOf } from "../ways.ts";
 import { undoable, workshop } from "./workshop.ts";
 
 const shipping = queue("shipping", { schema: z.string(), result: z.string() });
@@ -255,30 +253,6 @@ suite("the stop of a running task", () => {
       await refusal(runs.result(id));
       assert.deepEqual(ran, [true, "recall"]);
     }));
-
-  test("at feature level 3 a stop cancels at once, and the new options are refused", async () => {
-    await using node = await TestNode.start({ maxLevel: 3, gateway: false });
-    await using db = await clientOf(node, "over RESP");
-    await db.queue(shipping).create();
-    const runs = db.workflows("w");
-    runs.work(quiet, (run, options) =>
-      run.scope("s", (ctx) =>
-        ctx.task("ship", shipping, "pear", { undo() {}, ...(options as object) }),
-      ),
-    );
-    for (const options of [{ grace: 1 }, { undoUnfinished: true }])
-      await assert.rejects(
-        runs.result((await runs.start(options)).id),
-        /of task "ship" needs feature level 4/,
-      );
-    const { id } = await runs.start({});
-    const pop = async () => must(await db.queue(shipping).pop({ wait: "1m", lease: "1h" }));
-    await (await pop()).nack({ reason: new FatalError("has traits") });
-    const task = await pop();
-    await runs.cancel(id);
-    await refusal(runs.result(id));
-    await assert.rejects(task.ack(), { code: "LEASELOST" });
-  });
 });
 
 suite("undoUnfinished of a task", () => {

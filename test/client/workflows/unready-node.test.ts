@@ -21,7 +21,7 @@ suite("a worker whose node is not ready", () => {
         const runs = db.workflows("w");
         runs.work({ onError() {} }, async (ctx) => {
           if (when === "during a step") await ctx.step("slow", () => whileBehind(refresh));
-          return ctx.scope("needs level 3", (inner) => inner.step("pay", () => 7));
+          return ctx.scope("payment", (inner) => inner.step("pay", () => 7));
         });
         assert.equal(await runs.result((await runs.start()).id), 7);
       }));

@@ -190,29 +190,25 @@ suite("a run in memory that is outdated", () => {
     assert.deepEqual((await w.send("a", "end")).result, [1, 2]);
   });
 
-  for (const maxLevel of [3, 4])
-    eagerTest(
-      `a database that differs in one early byte prevails at level ${maxLevel}`,
-      async () => {
-        await using w = await twoDatabases(maxLevel);
-        let startsCount = 0;
-        const worker = w.runs.work((ctx) => (startsCount++, collect(ctx)));
-        const other = w.standby.work((ctx) => collect(ctx));
-        for (const turn of [1, 2, 3]) {
-          await w.runs.signal("r", "next", turn);
-          await w.standby.signal("r", "next", turn === 1 ? 7 : turn);
-          await w.clock.advance(0);
-        }
-        await other.stop();
-        w.promote(worker);
-        await w.standby.signal("r", "next", "end");
-        await w.clock.advance(0);
-        assert.deepEqual([(await w.standby.get("r")).result, startsCount], [[7, 2, 3], 2]);
-      },
-    );
+  eagerTest("a database that differs in one early byte prevails", async () => {
+    await using w = await twoDatabases();
+    let startsCount = 0;
+    const worker = w.runs.work((ctx) => (startsCount++, collect(ctx)));
+    const other = w.standby.work((ctx) => collect(ctx));
+    for (const turn of [1, 2, 3]) {
+      await w.runs.signal("r", "next", turn);
+      await w.standby.signal("r", "next", turn === 1 ? 7 : turn);
+      await w.clock.advance(0);
+    }
+    await other.stop();
+    w.promote(worker);
+    await w.standby.signal("r", "next", "end");
+    await w.clock.advance(0);
+    assert.deepEqual([(await w.standby.get("r")).result, startsCount], [[7, 2, 3], 2]);
+  });
 
   eagerTest("attempts that only the lost database has counted are made again", async () => {
-    await using w = await twoDatabases(4);
+    await using w = await twoDatabases();
     const attempts: number[] = [];
     const error = Object.assign(new RetryLater("down", "1s"), { stack: "" });
     let startsCount = 0;
@@ -265,10 +261,10 @@ suite("a history that the worker cannot read", () => {
 });
 
 /** Both have the run "r" under one session id. The client of `runs` can move to the standby. */
-async function twoDatabases(maxLevel: number) {
+async function twoDatabases() {
   const alive = keepAlive();
   const clock = new VirtualClock();
-  const nodes = [await openNode({ clock, maxLevel }), await openNode({ clock, maxLevel })];
+  const nodes = [await openNode({ clock }), await openNode({ clock })];
   const [first, second] = nodes.map((node) => new LocalChannel(node, clock, async () => {}));
   let current = must(first);
   const moving = new Proxy(current, {

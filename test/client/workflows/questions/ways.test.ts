@@ -39,16 +39,6 @@ suite("questions", () => {
       for (const _ of [1, 2]) assert.equal(await runs.ask(id, "count", 0, { requestId }), 1);
       await assert.rejects(runs.ask(id, "other", 0, { timeout: 20 }), { code: "RUNSTATE" });
     });
-
-    test(`both sides fail with NOTSUPPORTED at feature level 3, ${way}`, async () => {
-      await using node = await TestNode.start({ maxLevel: 3, gateway: false });
-      await using db = await clientOf(node, way);
-      const runs = db.workflows("w");
-      const { id } = await runs.start();
-      await assert.rejects(runs.ask(id, "count"), { code: "NOTSUPPORTED", message: /level 4/ });
-      await using _worker = runs.work({ onError() {} }, serve);
-      await assert.rejects(runs.result(id), /ctx.answer needs feature level 4/);
-    });
   }
 
   test("P8: a node that questions have filled repeats its answers, and recovers", async () => {

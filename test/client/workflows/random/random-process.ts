@@ -47,6 +47,7 @@ export class WorkerProcess {
 
     // Acts like a network channel: writes have request ids, and only the node detects silence.
     this.channel = {
+      // The library of the last release, which shares runs in test/long/upgrade/, reads the level.
       level: local.level,
       call: (verb, request, options) =>
         pass([{ verb, request } as AnyRequest], () => local.call(verb, request, options), options),

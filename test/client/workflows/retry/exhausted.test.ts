@@ -7,8 +7,6 @@ import {
   workflow,
   type WorkflowContext,
 } from "../../../../src/index.ts";
-import { TestNode } from "../../test-node.ts";
-import { clientOf } from "../../ways.ts";
 import { outageBank, outagePayments, outageWorkflows, startOutagePrograms } from "../outage.ts";
 import { failing, undoable, workshop } from "../workshop.ts";
 
@@ -290,25 +288,6 @@ for (const [how, synced] of [
     await w.clock.advance("1m");
     assert.deepEqual(w.synced, synced);
   });
-
-test("below feature level 5 a group goes on, and its exhausted runs are retried in order", async () => {
-  await using node = await TestNode.start({ maxLevel: 4, gateway: false });
-  await using db = await clientOf(node, "in process");
-  const runs = db.workflows(patient);
-  const synced: unknown[] = [];
-  let isDown = true;
-  runs.work({ onError() {} }, (ctx, name) =>
-    ctx.step("sync", () => (isDown ? failing("503")() : synced.push(name)), { attempts: 1 }),
-  );
-  // Only a run with a timeout needs a dry run before its retry, which lets the other overtake it.
-  await runs.start("a", { id: "{g}a", group: "g", timeout: "1h" });
-  await runs.start("b", { id: "{g}b", group: "g" });
-  await assert.rejects(runs.result("{g}b"));
-  isDown = false;
-  await runs.retryExhausted();
-  await Promise.all([runs.result("{g}a"), runs.result("{g}b")]);
-  assert.deepEqual(synced, ["a", "b"]);
-});
 
 test("another value of onExhausted is refused", async () => {
   const options = { onExhausted: "retry" as "fail" };

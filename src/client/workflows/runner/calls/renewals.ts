@@ -41,7 +41,7 @@ export class Renewals {
 
   /**
    * The key for the next push of a task that may have acted. Its handler gets the part before the
-   * plus sign, which stays the same. Older workers must agree on each push, so this needs rules 3.
+   * plus sign, which stays the same. Before rules 3, each push has a key of its own.
    */
   repeatedPushOf(call: CallName): string | undefined {
     const push = call.type === "task" ? this.#pushes.get(keyOfCall(call)) : undefined;

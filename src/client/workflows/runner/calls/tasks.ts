@@ -15,7 +15,6 @@ import type {
 import type { RunSignal } from "../../../../protocol/verbs/workflow-fields.ts";
 import type { Caller } from "../../../caller.ts";
 import { isOfFatalError } from "../../../error-traits.ts";
-import { notSupported } from "../../../older-server.ts";
 import { jsonOf } from "../../../values.ts";
 import { payloadOfTask } from "./call-inputs.ts";
 import type { Call } from "./call-tree.ts";
@@ -24,7 +23,6 @@ import { recordedError } from "./recorded-error.ts";
 import type { RunKeys } from "./run-keys.ts";
 import { acceptedOutput, changeBySchema, type Schema } from "./schema-change.ts";
 import { checkValueSize, spaceBeside } from "../../value-size.ts";
-import { hasProfile } from "../../../../protocol/push-rules.ts";
 
 type Done = Extract<CallEvent, { event: "done" }>;
 
@@ -36,20 +34,6 @@ type TaskOutcome =
       readonly encoding?: "utf8" | "base64";
       readonly change?: SchemaChange;
     };
-
-/** The error for a call that the feature level does not allow. */
-export function unsupportedTask(caller: Caller, call: Call<TaskAsk>): TrubaError | undefined {
-  if (hasProfile(call.push) && !caller.supports("taskProfiles"))
-    return notSupported(
-      "taskProfiles",
-      `name, metadata, maxDeliveries or backoff of ${callText(call)}`,
-    );
-  if (caller.supports("taskStops")) return undefined;
-  if (call.undoesUnfinished)
-    return notSupported("taskStops", `undoUnfinished of ${callText(call)}`);
-  if (call.hasOwnGrace) return notSupported("taskStops", `grace of ${callText(call)}`);
-  return caller.supports("runTasks") ? undefined : notSupported("runTasks", "ctx.task");
-}
 
 /** Rejects with TrubaError BADVALUE. */
 export async function pushRequestOf(
@@ -77,10 +61,8 @@ export async function stopTask(
   task: PushedTask,
   graceMs: number | undefined,
 ): Promise<boolean> {
-  const waits = caller.supports("taskStops");
-  const manner = waits ? { stop: true, ...present({ graceMs }) } : { cancel: true };
-  const request = { session, restarts, ...task, ...manner };
-  return (await caller.call("workflow.checktask", request)).pending && waits;
+  const request = { session, restarts, ...task, stop: true, ...present({ graceMs }) };
+  return (await caller.call("workflow.checktask", request)).pending;
 }
 
 export function replyIn({ data }: RunSignal): TaskReply {

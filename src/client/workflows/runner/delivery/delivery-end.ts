@@ -140,8 +140,7 @@ export class DeliveryEnd {
     const { host, id, replay, turns } = this.#parts;
     assert(replay.undos.stack.length === 0, "a run is cancelled with an undo left");
     const message = this.#withLeftovers("its stop is incomplete", "manual");
-    const hasError = message !== undefined && host.keeper.caller.supports("runRules3");
-    const data = hasError ? JSON.stringify({ name: "Cancelled", message }) : undefined;
+    const data = message !== undefined ? JSON.stringify({ name: "Cancelled", message }) : undefined;
     const hasLeft = await turns.leave({ next: "cancelled", ...present({ data }) });
     // A signal may replace the run before anybody has read its error.
     if (hasLeft && message !== undefined)
@@ -162,11 +161,10 @@ export class DeliveryEnd {
     const isDeliberate = !isAbrupt && (replay.failures.hasAny || isOwnFatalError(error));
     const isFutile =
       skips?.length === 0 && !replay.isExhausted && (isDeliberate || isFruitlessRetry);
-    const needsNewCode = (isFutile && host.keeper.caller.supports("retryCheck")) || undefined;
+    const needsNewCode = isFutile || undefined;
     const origin = replay.failures.of(error)?.call;
     const child = origin?.begun?.child;
-    const namesCall = replay.failures.hasSeveral() && host.keeper.caller.supports("exactRetry");
-    const call = namesCall ? origin?.key : undefined;
+    const call = replay.failures.hasSeveral() ? origin?.key : undefined;
     const resumes = replay.isExhausted || (skips !== undefined && origin?.type === "undo");
     const request = resumes || replay.calls.root.isEnding ? "retry" : "cancel";
     const message = this.#withLeftovers(reasonOf(error), request);
@@ -213,12 +211,10 @@ export class DeliveryEnd {
       must(events[place]),
     );
     const needsCode = unmatched.some(mayNeedUndo);
-    // Below feature level 4, a stop would lose the result that the undo needs.
-    const mayStop = !needsCode || host.keeper.caller.supports("taskStops");
-    const running = mayStop ? await this.#stopTasks(unmatched) : undefined;
+    const running = await this.#stopTasks(unmatched);
     if (needsCode) return "for code that can undo its steps; remove deletes the run without them";
     const children = unmatched.flatMap((event) => (event.event === "begun" && event.child) || []);
-    const grace = graceFields(host.keeper.caller, turns.cancelGraces);
+    const grace = graceFields(turns.cancelGraces);
     const states = await Promise.all(
       children.map((child) => cancelRun(host.keeper.caller, { ...child, ...grace })),
     );
@@ -254,13 +250,11 @@ export class DeliveryEnd {
   }
 
   #handled(): Pick<TurnEnd, "handled"> | undefined {
-    const { host, replay } = this.#parts;
+    const { replay } = this.#parts;
     const children = [...replay.calls.failedChildren].flatMap(
       ({ isAwaited, begun }) => (isAwaited && begun?.child) || [],
     );
-    return children.length > 0 && host.keeper.caller.supports("handledChildren")
-      ? { handled: children }
-      : undefined;
+    return children.length > 0 ? { handled: children } : undefined;
   }
 
   /** The code has caught the error of an undo, or a retry has set calls aside. The run has no error. */
@@ -310,7 +304,7 @@ export class DeliveryEnd {
 
 /**
  * Makes a stray call fail the waiting run, and returns the function that does so. That never rejects,
- * and does not keep the delivery in memory. Below feature level 3, it only reports the mistake.
+ * and does not keep the delivery in memory.
  */
 function lateFailure(host: DeliveryHost, session: string, replay: Replay): () => Promise<void> {
   const { caller } = host.keeper;
@@ -319,7 +313,6 @@ function lateFailure(host: DeliveryHost, session: string, replay: Replay): () =>
     const error = awaitOutsideStep();
     replay.watchStrays(undefined);
     host.report(error, id);
-    if (!caller.supports("lateFailure")) return;
     await caller
       .call("workflow.fail", { session, data: errorJson(error) })
       .catch((cause: unknown) => host.report(cause, id));

@@ -93,8 +93,8 @@ export function deliveryParts({ host, held, delivered, run, memory }: Delivered)
   const unwritten = new UnwrittenEntries({ outputWritten: () => output.outputWritten() });
   const turns = new Turns({ keeper, held, records, unwritten, onFull, silenceMs }, delivered);
   const keys = new RunKeys(delivered, run, replay.renewals);
-  const space = new HistorySpace({ caller, replay, turns, usage, maxBytes });
-  const encoder = new EventEncoder({ caller, replay, turns, space, maxBytes });
+  const space = new HistorySpace({ replay, turns, usage, maxBytes });
+  const encoder = new EventEncoder({ replay, turns, space, maxBytes });
   const wakeup = new Wakeup(turns);
   const schema = definition.events;
   const output: OutputWriter = new OutputWriter({
@@ -146,9 +146,7 @@ export function workParts(parts: DeliveryParts): WorkParts {
   const { pushed } = memory;
   const warn = (text: string): void => host.warnRarely("waits", text);
   const of = runText({ workflow: definition.name, id });
-  // Below that level a retry keeps no events, and the worker has nothing to decide.
-  const decidesRetry = replay.wasRetried && (replay.rules === 3 || caller.supports("exactRetry"));
-  const retried = decidesRetry ? memory.retried : undefined;
+  const retried = replay.wasRetried ? memory.retried : undefined;
   const amendment = retried && new FormerValues({ replay, encoder, retried });
   const history = new HistoryWriter({ caller, replay, turns, space, encoder, amendment, of });
   const renewal = retried && new KeyRenewal({ replay, turns, history, keys, retried, report });

@@ -6,7 +6,6 @@ import { must } from "../../../../base/assert.ts";
 import { TrubaError } from "../../../../base/errors.ts";
 import type { DeliveredSession } from "../../../../protocol/verbs/requests.ts";
 import type { HeldSession } from "../../../sessions/held-session.ts";
-import { isSuspect } from "../../../sessions/session-pool.ts";
 import { callText } from "../calls/asks.ts";
 import { restoreAttemptCounts } from "../history/counted-attempts.ts";
 import type { StrayListener } from "../replay/replay.ts";
@@ -29,7 +28,7 @@ export class RunDelivery implements Pace, StrayListener {
     memory: RunMemory,
   ) {
     const run = must(delivered.run, "the session of a workflow is not a run");
-    this.isIsolated = isSuspect(delivered);
+    this.isIsolated = delivered.alone === true;
     this.#parts = deliveryParts({ host, held, delivered, run, memory });
     held.watchNudges(() => this.#parts.wakeup.askNode());
     memory.replay.watchStrays(this);

@@ -10,10 +10,8 @@ import { TrubaError } from "../../../../base/errors.ts";
 import { limits } from "../../../../base/limits.ts";
 import { microtasksDone } from "../../../../base/time/microtasks.ts";
 import type { RunSignal } from "../../../../protocol/verbs/workflow-fields.ts";
-import { notSupported } from "../../../older-server.ts";
 import type { AtomicAsk, TaskAsk } from "../calls/asks.ts";
 import { type Call, stopperOf } from "../calls/call-tree.ts";
-import { unsupportedTask } from "../calls/tasks.ts";
 import { maybeAdopt } from "../retry/adoption.ts";
 import { renamedFailure } from "../retry/renamed-calls.ts";
 import { type AtomicCall, groupBatch, isAtomic, pushBatch } from "../work/call-batch.ts";
@@ -184,13 +182,7 @@ export class WorkLoop {
   async #startWork(): Promise<boolean> {
     const { host, held, replay, turns, steps } = this.#delivery;
     const { history, gate, attempts, work } = this.#parts;
-    const { caller } = host.keeper;
     const due = this.#pace.mayStart ? work.due() : [];
-    // Below that level, a retry would neither resume an exhausted child nor keep a task's key.
-    if (!caller.supports("exactRetry") && due.some((call) => "failsRun" in call && call.failsRun)) {
-      replay.overrule(notSupported("exactRetry", 'onExhausted "fail"'));
-      return true;
-    }
     for (const call of due) if (attempts.mustAnnounce(call)) await attempts.announce(call);
     const isBusy = due.length > 0 || steps.running.size > 0;
     // Further signals must not keep a run from leaving. The node refuses an end that misses a
@@ -203,8 +195,7 @@ export class WorkLoop {
       // The response may be older than the loss of the run.
       held.mustBeHeld();
     }
-    if (writes || due.length > 0)
-      this.#hasUnnamedSteps = !writes && caller.supports("runningSteps");
+    if (writes || due.length > 0) this.#hasUnnamedSteps = !writes;
     // After a stall, another worker may own the run and may have recorded these steps.
     if (due.length > 0 && turns.nowMs - turns.heldAtMs >= host.settings.silenceMs) {
       turns.markStale();
@@ -229,13 +220,9 @@ export class WorkLoop {
   }
 
   async #applyAtomic(first: AtomicCall): Promise<void> {
-    const { host, replay, turns } = this.#delivery;
+    const { replay, turns } = this.#delivery;
     const { history, gate, atomics, tasks } = this.#parts;
-    if (first.type === "task") {
-      const refusal = unsupportedTask(host.keeper.caller, first);
-      if (refusal !== undefined) return replay.overrule(refusal);
-      if (await tasks.maybeHoldBack(first)) return;
-    }
+    if (first.type === "task" && (await tasks.maybeHoldBack(first))) return;
     if (!history.maybeAdmit(first)) return replay.calls.close(first);
     const startedAtMs = turns.nowMs;
     const batch = this.#batchFrom(first);
@@ -250,10 +237,12 @@ export class WorkLoop {
   }
 
   #batchFrom(first: AtomicCall): Call<TaskAsk>[] | Call<AtomicAsk>[] {
-    const { host, memory, replay, turns, space } = this.#delivery;
+    const { memory, replay, turns, space } = this.#delivery;
     const { work } = this.#parts;
-    const startable = host.keeper.caller.supports("batchedCalls") ? work.startable() : [];
-    const later = startable.filter(isAtomic).filter(({ sequence }) => sequence > first.sequence);
+    const later = work
+      .startable()
+      .filter(isAtomic)
+      .filter(({ sequence }) => sequence > first.sequence);
     const maxCount = space.batchMaxCount;
     // A push that a retry has skipped may have to end first.
     const isReady = ({ key, untilMs }: Call): boolean =>

@@ -9,7 +9,6 @@ import {
   type HistoryEvent,
   type RunEvent,
 } from "../../../../protocol/workflow-history.ts";
-import type { Caller } from "../../../caller.ts";
 import { pooledBytes } from "../../../values.ts";
 import { type Call, hasUndo } from "../calls/call-tree.ts";
 import { shortError } from "../calls/recorded-error.ts";
@@ -38,7 +37,6 @@ interface EncoderParts {
   readonly turns: Turns;
   readonly space: HistorySpace;
   readonly maxBytes: number;
-  readonly caller: Pick<Caller, "supports">;
 }
 
 export class EventEncoder {
@@ -87,14 +85,12 @@ export class EventEncoder {
 
   /** The event carries `isLong`, so that a replay does not depend on the limits of its day. */
   #encoded(given: HistoryEvent, value?: string): Entry {
-    const { replay, caller } = this.#parts;
-    const hasRules3 = replay.rules === 3 || (needsRules3(given) && caller.supports("runRules3"));
+    const hasRules3 = this.#parts.replay.rules === 3 || needsRules3(given);
     const event: HistoryEvent = hasRules3 ? { ...given, rules: 3 } : given;
     const entry = entryOf(event, value);
     const { length } = entry.record;
     const isLong = this.#parts.space.isLong(length);
-    const isLarge =
-      !hasRules3 && this.#parts.space.needsRules3(length) && caller.supports("runRules3");
+    const isLarge = !hasRules3 && this.#parts.space.needsRules3(length);
     if (!isLong && !isLarge) return entry;
     return entryOf({ ...event, ...(isLarge && { rules: 3 }), ...(isLong && { isLong }) }, value);
   }
@@ -113,8 +109,7 @@ export class EventEncoder {
   /** Only an error that the code receives from its record needs its class and members. */
   #withUsefulTraits(event: CallEvent): CallEvent {
     if (!("error" in event) || event.error.traitsJson === undefined) return event;
-    const isReceived = event.event === "error" && event.type !== "scope";
-    if (isReceived && this.#parts.caller.supports("runRules3")) return event;
+    if (event.event === "error" && event.type !== "scope") return event;
     return { ...event, error: without(event.error, "traitsJson") };
   }
 

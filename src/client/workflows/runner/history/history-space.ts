@@ -12,8 +12,6 @@ import {
   recordsLimit,
 } from "../../../../protocol/history-limits.ts";
 import { firstRecord, undoOfCall } from "../../../../protocol/workflow-history.ts";
-import type { Caller } from "../../../caller.ts";
-import { checkValueSize } from "../../value-size.ts";
 import { type Call, hasUndo } from "../calls/call-tree.ts";
 import { callText } from "../calls/asks.ts";
 import type { HistoryUsage } from "./history-usage.ts";
@@ -25,7 +23,6 @@ interface SpaceParts {
   readonly turns: Turns;
   readonly usage: HistoryUsage;
   readonly maxBytes: number;
-  readonly caller: Pick<Caller, "supports">;
 }
 
 /** A call's first record without a value, and the allowances for its end and its undo. */
@@ -40,7 +37,7 @@ export class HistorySpace {
 
   /** Reserves the allowance for a call or its next attempt, or returns why it cannot begin. */
   admit(call: Call): TrubaError | undefined {
-    const { turns, maxBytes } = this.#parts;
+    const { turns } = this.#parts;
     const usage = this.#usage;
     const scope = call.scope.call?.key;
     const isInMap = usage.maps?.has(scope) === true;
@@ -57,7 +54,7 @@ export class HistorySpace {
     if (free.count > 0 && free.bytes >= resultBytes) return undefined;
     return fullError(
       `with ${callText(call)} the history of ${turns.records.length} records and ${turns.bytes} bytes could not hold the results and undos of its calls`,
-      free.count > 0 && !this.#isLarge ? maxBytes : Infinity,
+      Infinity,
     );
   }
 
@@ -115,7 +112,6 @@ export class HistorySpace {
   resultRefusal(call: Call): TrubaError {
     const { maxBytes, turns } = this.#parts;
     const text = `the result of ${callText(call)} does not fit the history beside the other results; the limit (maxBytes) is ${maxBytes}`;
-    if (!this.#isLarge) return fullError(text, maxBytes);
     // The results of children and tasks exist already, so no deploy makes them smaller.
     const mayResume =
       call.type === "step" &&
@@ -126,7 +122,7 @@ export class HistorySpace {
     return new TrubaError("SESSIONTOOLONG", `${text}, and its reserve is used up; ${remedy}`);
   }
 
-  /** Whether one more record passes the limits at which a worker of version 0.6.0 fails the run. */
+  /** Whether one more record passes the limits of a history under rules 2. */
   needsRules3(recordBytes: number): boolean {
     const { turns, maxBytes } = this.#parts;
     return (
@@ -165,7 +161,6 @@ export class HistorySpace {
    * holds its result. Throws TrubaError TOOLARGE.
    */
   checkRestart(input: string | undefined): void {
-    if (!this.#isLarge) return checkValueSize(input, "the input of restart");
     const bytes = Buffer.byteLength(input ?? "");
     const frameBytes = firstRecord("").length;
     const maxBytes = Math.max(limits.runValueMaxBytes, this.#parts.maxBytes - frameBytes);
@@ -188,14 +183,10 @@ export class HistorySpace {
     return this.#usage.maps?.limitBytes(maxBytes) ?? maxBytes;
   }
 
-  get #isLarge(): boolean {
-    return this.#parts.caller.supports("largeHistories");
-  }
-
   /** The part of the capacity that is neither used nor promised. */
   get #free(): HistorySize {
     const { turns, maxBytes } = this.#parts;
-    const { count, bytes } = historyCapacity(maxBytes, this.#isLarge);
+    const { count, bytes } = historyCapacity(maxBytes, true);
     const { reserved } = this.#usage;
     return {
       count: count - limits.historyNotesCount - reserved.count - turns.records.length,

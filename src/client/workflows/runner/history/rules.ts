@@ -1,15 +1,17 @@
 /**
- * Decides which events rely on rules 3. From the first of them on, a run goes only to workers that
- * know those rules. Until then it replays alike under rules 2, so workers of version 0.6.0 share it.
+ * Decides which events rely on rules 3. Until the first of them, a run replays alike under rules 2.
+ *
+ * The node treats a run with such an event as one that may have a map: it cannot check a retry with
+ * `from` against `maxBytes`, and it searches the history for maps. So other runs stay at rules 2.
  */
 import type { HistoryEvent } from "../../../../protocol/workflow-history.ts";
 import { hasTraits } from "../../../error-traits.ts";
 
-/** Whether a worker of version 0.6.0 would continue differently after this event. */
+/** Whether a run would continue differently after this event under rules 2. */
 export function needsRules3(event: HistoryEvent): boolean {
   if (event.settlesLosers || "valuesOf" in event || "items" in event) return true;
   if ("type" in event && event.type === "question") return true;
-  // An older worker would end the run without saying what is not undone.
+  // Under rules 2, the run would end without saying what is not undone.
   if (event.event === "cancel") return true;
   if (event.event === "started") return event.lost !== undefined;
   if (event.event === "stop") return event.failedChildren !== undefined;

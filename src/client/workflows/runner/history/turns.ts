@@ -5,7 +5,6 @@
  */
 import { assert, must } from "../../../../base/assert.ts";
 import { TrubaError } from "../../../../base/errors.ts";
-import { limits } from "../../../../base/limits.ts";
 import { type Graces, withGrace } from "../../../../protocol/graces.ts";
 import type {
   AnyRequest,
@@ -231,15 +230,12 @@ export class Turns {
 
   /** Returns the handled children that are left for the last turn. */
   async #sendAhead(children: Handled): Promise<Handled> {
-    const count = this.#caller.supports("largeHistories")
-      ? handledPerTurn
-      : limits.runTurnItemsMaxCount;
-    for (let at = count; at < children.length; at += count)
+    for (let at = handledPerTurn; at < children.length; at += handledPerTurn)
       await this.#send(
         { entries: [], output: undefined },
-        { handled: children.slice(at, at + count) },
+        { handled: children.slice(at, at + handledPerTurn) },
       );
-    return children.slice(0, count);
+    return children.slice(0, handledPerTurn);
   }
 
   async #writeNext(): Promise<void> {
@@ -278,7 +274,7 @@ export class Turns {
     if (output !== undefined) request.output = output;
     if (this.#unwrittenAttempts !== undefined) request.attempts = this.#unwrittenAttempts;
     if (handled !== undefined) request.handled = JSON.stringify(handled);
-    if (this.#running.length > 0 && end.next === undefined && this.#caller.supports("runningSteps"))
+    if (this.#running.length > 0 && end.next === undefined)
       request.running = JSON.stringify(this.#running);
     const sentAtMs = this.nowMs;
     const wasStale = this.#isStale;

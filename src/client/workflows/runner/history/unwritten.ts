@@ -11,7 +11,7 @@ import type { RunSignal } from "../../../../protocol/verbs/workflow-fields.ts";
 /** A record, with what must be written in the same operation. */
 export interface Unwritten {
   readonly record: Uint8Array;
-  /** The record relies on rules 3, so older workers must no longer get the run. */
+  /** The record relies on rules 3, which its turn reports to the node. */
   readonly needsRules3?: boolean | undefined;
   readonly used?: RunSignal | undefined;
   readonly child?: RequestOf<"workflow.start"> | undefined;

@@ -73,7 +73,7 @@ export class KeyRenewal implements RetryRules {
     const { replay, turns, history, retried } = this.#parts;
     const { past, undecided } = retried;
     const renewed: Call[] = [];
-    // Even an empty note bars older workers, which would start a call with a key that needs renewal.
+    // Even an empty note begins rules 3, without which `#keyFor` renews no key.
     let needsRules3 = replay.rules < 3 && past.hasRewind;
     this.#held.clear();
     if (replay.end?.isAbrupt) return false;
@@ -115,7 +115,7 @@ export class KeyRenewal implements RetryRules {
     const { calls, end, order } = replay;
     const { past } = retried;
     const former = retried.pastInDoubt(call);
-    // A worker without rules 3 that has made this call may have started it, with the same key.
+    // If the cause was recorded before rules 3, its worker may have started the call already.
     const mayHaveStarted = order.events[retried.givenAt(call.cause)]?.rules !== 3;
     if (former === undefined || mayHaveStarted) return "same";
     if (past.followsChange(former, call.cause)) return "new";

@@ -142,11 +142,11 @@ export class Stops {
 
   /** A child that was retried after the code received its error has a result for its undo. */
   async #maybeReopenChildren(): Promise<boolean> {
-    const { caller, replay, turns, keys, history } = this.#parts;
+    const { replay, turns, keys, history } = this.#parts;
     const calls = [...replay.calls.failedChildren]
       .filter((call) => hasUndo(call) && turns.ends.get(keys.ofChild(call))?.type === "done")
       .map(({ key }) => key);
-    if (calls.length === 0 || !caller.supports("runRules3")) return false;
+    if (calls.length === 0) return false;
     await history.addOfRun({ event: "adopt", place: replay.deliveredCount, calls });
     return true;
   }
@@ -154,7 +154,7 @@ export class Stops {
   /** The children that have failed to undo their steps, if the history may name them. */
   #failedChildren(calls: readonly Call[]): { failedChildren: string[] } | undefined {
     const failed = calls.filter((call) => this.#answers.get(call)?.state === "failed");
-    if (failed.length === 0 || !this.#parts.caller.supports("runRules3")) return undefined;
+    if (failed.length === 0) return undefined;
     return { failedChildren: failed.map(({ key }) => key) };
   }
 
@@ -190,9 +190,9 @@ export class Stops {
   }
 
   #settling(closing: readonly Call[]): { settlesLosers: true } | undefined {
-    const { caller, replay } = this.#parts;
+    const { replay } = this.#parts;
     const { losers, isCodeOver } = replay.scopes;
-    if (isCodeOver || !caller.supports("runRules3")) return undefined;
+    if (isCodeOver) return undefined;
     return losers.shouldEnable(closing) ? { settlesLosers: true } : undefined;
   }
 
@@ -270,7 +270,7 @@ export class Stops {
       const id = keys.ofChild(call);
       const end = turns.ends.get(id);
       const graces = turns.cancelGraces;
-      const grace = graceFields(caller, graces, call.scope.rules.graceMs);
+      const grace = graceFields(graces, call.scope.rules.graceMs);
       const state = await cancelRun(caller, { workflow: call.definition.name, id, ...grace });
       this.#answers.set(call, { state, end, graces });
     };
@@ -289,13 +289,10 @@ export class Stops {
 
 /** Passes a run's graces on to a child, which may be in a scope with the grace `scopeMs`. */
 export function graceFields(
-  caller: Caller,
   graces: Graces,
   scopeMs?: number,
 ): Pick<RequestOf<"workflow.cancel">, "graceMs" | "defaultGraceMs"> {
-  if (caller.supports("boundedCancel"))
-    return present({ graceMs: graces.maxMs, defaultGraceMs: scopeMs ?? graces.defaultMs });
-  return caller.supports("scopes") ? present({ graceMs: graceOf(scopeMs, graces) }) : {};
+  return present({ graceMs: graces.maxMs, defaultGraceMs: scopeMs ?? graces.defaultMs });
 }
 
 /** Returns the run's state after the cancel, or `undefined` if there is no such run. */

@@ -101,8 +101,7 @@ export class TaskStops implements EarlierPushes {
   }
 
   #skipped({ key, begun }: Call): readonly PushedTask[] {
-    const { caller, replay } = this.#parts;
-    if (!caller.supports("taskStops")) return [];
+    const { replay } = this.#parts;
     return replay.undos.pushes.of(key).filter(({ call }) => call !== begun?.task?.call);
   }
 }

@@ -224,16 +224,15 @@ export class AtomicSteps {
   }
 
   #entriesOf(groups: readonly CallGroup[], hasReceipts: boolean): Entry[] {
-    const { keeper, turns, encoder } = this.#parts;
+    const { turns, encoder } = this.#parts;
     const atMs = turns.nowMs;
-    const hasGrace = keeper.caller.supports("taskStops");
     return groups.map(({ call, key, slot }) => {
       const outcome: CallOutcome =
         call.type === "atomic"
           ? { event: "done", startedAtMs: atMs }
           : {
               event: "begun",
-              ...(hasGrace && present({ graceMs: call.graceMs })),
+              ...present({ graceMs: call.graceMs }),
               task: { queue: call.push.queue, call: key },
             };
       return must(encoder.entry(call, { ...outcome, atMs, ...(hasReceipts && { slot }) }));

@@ -5,7 +5,6 @@ import { parseJson } from "../../../../patch/json-text.ts";
 import type { SessionHandle } from "../../../../protocol/verbs/requests.ts";
 import type { Caller } from "../../../caller.ts";
 import { jsonText } from "../../../json-value.ts";
-import { notSupported } from "../../../older-server.ts";
 import type { Call } from "../calls/call-tree.ts";
 import { callText } from "../calls/asks.ts";
 import type { WorkflowValue } from "../../definition.ts";
@@ -133,10 +132,8 @@ export class AttemptOutput {
   }
 
   emit(value: unknown): Promise<void> {
-    const { caller, schema } = this.#writer.parts;
+    const { schema } = this.#writer.parts;
     try {
-      if (!this.#hasValues && !caller.supports("runEvents"))
-        throw notSupported("runEvents", "emit");
       const text = jsonText(value, this.#of);
       checkValueSize(text, this.#of);
       // The node must not refuse the write, in which the value is nested four levels deep.

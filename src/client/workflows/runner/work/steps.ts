@@ -228,7 +228,7 @@ interface Times {
   readonly atMs: number;
 }
 
-/** Also recognizes FatalError by name, because an older copy of the library does not mark it. */
+/** Also recognizes FatalError by name, since an error from another thread has no class. */
 export function failedAttempt(
   call: Call<Retries>,
   thrown: unknown,

@@ -18,7 +18,6 @@ import {
   replacedChild,
 } from "../../../../protocol/verbs/workflow-fields.ts";
 import type { Caller } from "../../../caller.ts";
-import { notSupported } from "../../../older-server.ts";
 import { startOfChild } from "../calls/call-inputs.ts";
 import { type Call, signalOf, stopperOf } from "../calls/call-tree.ts";
 import { callText, type ChildAsk, type TaskAsk } from "../calls/asks.ts";
@@ -167,14 +166,8 @@ export class Waits {
   }
 
   async #begin(call: Call): Promise<void> {
-    const { caller, replay, turns, history } = this.#parts;
+    const { replay, turns, history } = this.#parts;
     const map = call.type === "scope" ? call.map : undefined;
-    if (map !== undefined && !caller.supports("maps"))
-      return replay.overrule(notSupported("maps", "ctx.map"));
-    if (call.type === "scope" && !caller.supports("scopes"))
-      return replay.overrule(notSupported("scopes", "ctx.scope"));
-    if (call.type === "question" && !caller.supports("questions"))
-      return replay.overrule(notSupported("questions", "ctx.answer"));
     // A child that the code has not awaited still starts; other waits are dropped at its end.
     if (call.type === "child" && this.#parts.gate.mayBegin(call)) await this.#beginChild(call);
     if (!("deadline" in call) || replay.end !== undefined) return;
@@ -183,7 +176,7 @@ export class Waits {
   }
 
   async #beginChild(call: Call<ChildAsk>): Promise<void> {
-    const { caller, replay, turns, history, keys } = this.#parts;
+    const { replay, turns, history, keys } = this.#parts;
     const id = keys.ofChild(call);
     let request;
     try {
@@ -201,7 +194,7 @@ export class Waits {
     // The failed child may have been retried before its parent, and may have expired since.
     const hasEnded = turns.ends.has(id);
     const { graceMs } = call.scope.rules;
-    const grace = graceMs !== undefined && caller.supports("boundedCancel") && { graceMs };
+    const grace = graceMs !== undefined && { graceMs };
     const begun = { event: "begun", child: { workflow: request.workflow, id }, ...grace } as const;
     if (!(await history.add(call, begun, { child: hasEnded ? undefined : start })))
       replay.calls.close(call);
