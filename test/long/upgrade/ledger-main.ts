@@ -11,10 +11,10 @@ import { pathToFileURL } from "node:url";
 import { parseArgs } from "node:util";
 import type { Evidence } from "../../../simulator/ledger/evidence.ts";
 import { LedgerCheck } from "../../../simulator/ledger/ledger-check.ts";
-import { forReleasedWorkers, type Plan, randomPlan } from "../../../simulator/ledger/program.ts";
+import { type Plan, randomPlan } from "../../../simulator/ledger/program.ts";
 import { shrink } from "../../../simulator/ledger/smaller-plans.ts";
 import { must } from "../../../src/base/assert.ts";
-import { maxLevel } from "../../../src/base/feature-level.ts";
+import { maxLevel, minLevel } from "../../../src/base/feature-level.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { chance } from "../../../src/base/random.ts";
 import { SeededRandom } from "../../../src/base/seeded-random.ts";
@@ -91,8 +91,8 @@ using _ = keepAlive();
 const shared = { before: 0, after: 0 };
 const [first, count] = [Number(values.seed), Number(values.programs)];
 for (let seed = first; seed < first + count; seed++) {
-  const level = maxLevel - (seed % 2);
-  const evidence = await play(forReleasedWorkers(randomPlan(seed)), level);
+  const level = seed % 2 === 1 ? minLevel : maxLevel;
+  const evidence = await play(randomPlan(seed), level);
   shared[level === maxLevel ? "after" : "before"] += evidence.counts.get("shared") ?? 0;
   for (const [property, detail] of evidence.violations) {
     console.log(`violation: --seed ${seed}: ${property}: ${detail}`);
