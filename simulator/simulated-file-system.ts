@@ -16,6 +16,7 @@ import { assert } from "../src/base/assert.ts";
 import type { Clock } from "../src/base/time/clock.ts";
 import { TrubaError } from "../src/base/errors.ts";
 import type {
+  DirectoryLock,
   FileHandle,
   FileSystem,
   Inode,
@@ -67,6 +68,8 @@ export class SimulatedFileSystem implements FileSystem {
   readonly #faults = new DiskFaults();
   readonly #handles = new Set<SimulatedFileHandle>();
   readonly #locks = new Map<string, symbol>();
+  /** By directory: `DirectoryLock.newSinceMs`, which outlasts its lock. */
+  readonly #newSinceMs = new Map<string, number | undefined>();
   #tree: NameTree;
   #sequence: number;
   /**
@@ -178,7 +181,7 @@ export class SimulatedFileSystem implements FileSystem {
     return this.inode;
   }
 
-  async lock(directory: string): Promise<{ release(): void }> {
+  async lock(directory: string): Promise<DirectoryLock> {
     const path = posix.resolve("/", directory);
     return this.#later({ kind: "open", path }, () => {
       this.#tree.directory(path, "realpath");
@@ -188,7 +191,14 @@ export class SimulatedFileSystem implements FileSystem {
       }
       const holder = Symbol("holder of a lock");
       this.#locks.set(path, holder);
+      const notes = this.#newSinceMs;
       return {
+        get newSinceMs() {
+          return notes.get(path);
+        },
+        set newSinceMs(sinceMs) {
+          notes.set(path, sinceMs);
+        },
         release: () => {
           if (this.#locks.get(path) === holder) this.#locks.delete(path);
         },

@@ -7,6 +7,7 @@ import { readFileSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { suite, test } from "node:test";
 import { gunzipSync } from "node:zlib";
+import { minLevel } from "../src/base/feature-level.ts";
 import { OperationReader, levelOfCode, operationCodes } from "../src/machines/operation.ts";
 import { batchHeaderBytes } from "../src/partition/batch.ts";
 import { Slab } from "../src/state/slab.ts";
@@ -79,9 +80,9 @@ suite("P10: the stored operations", () => {
     });
   }
 
-  test("every operation code is stored at each released feature level that has it", () => {
+  test("every operation code is stored at each released feature level that is still served", () => {
     const logs = files.flatMap(logsOf);
-    for (const level of new Set(pluck(samples(), "level"))) {
+    for (const level of new Set(pluck(samples(), "level").filter((each) => each >= minLevel))) {
       const own = logs.filter((log) => log.level === level);
       const stored = new Set(own.flatMap(({ entries }) => entries.map(operationName)));
       const missing = [...names].filter(

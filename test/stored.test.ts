@@ -2,10 +2,9 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../src/base/assert.ts";
-import { maxLevel } from "../src/base/feature-level.ts";
+import { maxLevel, minLevel } from "../src/base/feature-level.ts";
 import { limits } from "../src/base/limits.ts";
 import { FatalError, type Truba, type Workflows, connect, workflow } from "../src/index.ts";
-import { finishUpgrade } from "../src/node/upgrade.ts";
 import { runStates } from "../src/protocol/verbs/workflow-fields.ts";
 import { pluck, eventually } from "./support/checks.ts";
 import type { TestNode } from "./client/test-node.ts";
@@ -33,6 +32,13 @@ const library = { connect, workflow, FatalError };
 const clientOf = ({ address }: TestNode) => connect(address, { discover: false });
 
 /**
+ * The cause of death of a task that was leased when a cluster of 0.4.0 was killed. That version
+ * recorded none, but another member may raise the level before the task's node has released it.
+ */
+const lossAtStart =
+  / failures \[\[delivery 1 atMs \d+ reason its worker crashed or lost its connection\]\] endedAtMs \d+/g;
+
+/**
  * Removes what depends on the reader: a taken session's epoch, which is an operation number, and
  * how its start ended the leases of the writer's connections. By then such a lease may have expired
  * too, and in a cluster either can be noticed first.
@@ -53,11 +59,12 @@ const asToday = (answer: string): string =>
     "$1; create it with QUEUE.CREATE",
   );
 
-async function expectSaid(node: TestNode, said: readonly Said[]): Promise<void> {
+async function expectSaid(node: TestNode, said: readonly Said[], name: string): Promise<void> {
   using client = await Client.connect(portOf(node));
   for (const { send, answer } of said) {
     const replies = await Promise.all(client.pipeline(send));
-    const actual = textOf(replies.at(-1) ?? null);
+    const text = textOf(replies.at(-1) ?? null);
+    const actual = name === "0.4.0-cluster" ? text.replaceAll(lossAtStart, "") : text;
     const expected = comparable(asToday(answer), answer);
     assert.equal(comparable(actual, answer), expected, JSON.stringify(send));
   }
@@ -210,14 +217,16 @@ async function continueWork(sample: Sample, opened: Opened): Promise<void> {
 for (const sample of samples()) {
   const { name, level, repeats, reads, runs } = sample;
   const kind = kindOf(name);
-  const isStandalone = kind === "folder" || kind === "backup";
   const laterMs = 2 * runDelayMs;
 
-  suite(`the stored data of ${name} (P10)`, { skip: kind === "postgres" && noPostgres }, () => {
+  // Two run at once, because work that the writer held is reserved for ten seconds.
+  const options = { skip: kind === "postgres" && noPostgres, concurrency: 2 };
+
+  suite(`the stored data of ${name} (P10)`, options, () => {
     test("contains all stored data, with digests that match the log", () =>
       withStored(sample, {}, async (opened) => {
         const { node, nodes } = opened;
-        await expectSaid(node, reads);
+        await expectSaid(node, reads, name);
         const notes = `${await node.httpUrl()}/v1/documents/notes`;
         assert.deepEqual(await (await fetch(notes)).json(), { first: 3, second: 3 });
         await eventually(async () => {
@@ -234,32 +243,28 @@ for (const sample of samples()) {
             nodes.map((each) => each.node.replicas.length).toSorted((a, b) => a - b),
             [2, 2, 2, 3],
           );
-        await expectLevel(opened, isStandalone ? maxLevel : level);
+        await expectLevel(opened, minLevel);
       }));
 
     test("remembers its request ids and their responses for ten minutes", () =>
       withStored(sample, { laterMs: limits.onceWindowMs / 2 }, async ({ node }) => {
-        await expectSaid(node, repeats);
-        await expectSaid(node, reads);
+        await expectSaid(node, repeats, name);
+        await expectSaid(node, reads, name);
         for (const part of level >= 5 ? ["first", "second"] : [])
           await expectWriteOrder(node, part);
       }));
 
-    // A standalone node raises its level at the start, so it never works at the stored one.
-    if (!isStandalone && level < maxLevel)
-      test("continues its work at the stored feature level", () =>
-        withStored(sample, { laterMs }, async (opened) => {
-          await continueWork(sample, opened);
-          await expectLevel(opened, level);
-        }));
+    test("continues its work at the level of the previous release", () =>
+      withStored(sample, { laterMs }, async (opened) => {
+        await continueWork(sample, opened);
+        await expectLevel(opened, minLevel);
+      }));
 
     test("continues its work after the upgrade is finished", () =>
       withStored(sample, { laterMs }, async (opened) => {
         const { node } = opened.node;
-        if (!isStandalone) {
-          await eventually(() => node.cluster.nodes().every((each) => each.maxLevel === maxLevel));
-          await finishUpgrade(node);
-        }
+        await eventually(() => node.cluster.nodes().every((each) => each.maxLevel === maxLevel));
+        await node.upgrade.finish();
         await expectLevel(opened, maxLevel);
         await continueWork(sample, opened);
       }));

@@ -1,5 +1,5 @@
 /**
- * Stores short logs with every operation that this version can write, at each feature level. Each
+ * Stores short logs with every operation that this version can write, at both of its levels. Each
  * entry has its outcome and the digest after it. test/stored-operations.test.ts replays them. The
  * script fails while the scenes lack an operation code, a field of a request, or a table.
  *
@@ -9,7 +9,7 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { gzipSync } from "node:zlib";
 import { must } from "../../src/base/assert.ts";
-import { firstLevel, maxLevel } from "../../src/base/feature-level.ts";
+import { maxLevel, minLevel } from "../../src/base/feature-level.ts";
 import { operationCodes } from "../../src/machines/operation.ts";
 import { verbs } from "../../src/protocol/verbs/verbs.ts";
 import { LogReplica, type StoredLog } from "../../test/support/stored/stored-log.ts";
@@ -34,7 +34,7 @@ missing.delete("table 2");
 missing.delete("workflow.emit runs");
 
 const logs: StoredLog[] = [];
-for (let level = firstLevel; level <= maxLevel; level++)
+for (let level = minLevel; level <= maxLevel; level++)
   for (const [scene, play] of Object.entries(scenes)) {
     const log = new SceneLog(level);
     log.play(play);

@@ -1,5 +1,4 @@
 /** One seed: a cluster, its clients and its faults, from the first start to the last comparison. */
-import { firstLevel, maxLevel } from "../../src/base/feature-level.ts";
 import type { SimulationError } from "../node-state.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { SimulatedClock } from "../simulated-clock.ts";
@@ -116,9 +115,7 @@ async function runSwarm(
   // A separate generator, so that the seed's other draws stay the same.
   const operator = new SeededRandom(seed ^ 0xbac);
   const hasLifecycle = options.lifecycle === true || (seed % 4 === 0 && own === undefined);
-  // Every fourth seed has an upgrade, and these begin at each released level in turn.
-  const oldLevel = firstLevel + (Math.floor(seed / 4) % (maxLevel - firstLevel));
-  const upgrade = hasLifecycle ? { oldLevel, random: operator } : undefined;
+  const upgrade = hasLifecycle ? { random: operator } : undefined;
   const cluster = new Cluster({ time, random, trace, swarm, documents, upgrade });
   const backups = hasLifecycle ? new Backups(cluster, operator) : undefined;
   const workload = new Workload({

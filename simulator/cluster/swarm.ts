@@ -42,7 +42,7 @@ export interface Swarm {
    */
   readonly network: "datagrams" | "streams";
   readonly deadAfterMs: number;
-  /** A wiped host returns under its old name, where the cluster is at feature level 2 or above. */
+  /** A wiped host returns under its old name. */
   readonly keepsNames: boolean;
   readonly hosts: number;
   readonly partitions: number;

@@ -1,5 +1,5 @@
 /**
- * A rolling upgrade while faults strike. All nodes begin at a released feature level. Once all have
+ * A rolling upgrade while faults strike. All nodes begin as the previous release. Once all have
  * joined, an operator restarts one after the other with the highest level, and tries to finish at
  * random moments.
  *
@@ -8,12 +8,11 @@
  *     Levels never fall.
  */
 import { must } from "../../src/base/assert.ts";
-import { maxLevel } from "../../src/base/feature-level.ts";
+import { maxLevel, minLevel } from "../../src/base/feature-level.ts";
 import type { Random } from "../../src/base/random.ts";
 import { levelOperation } from "../../src/machines/members/level.ts";
 import { type Operation, operationCodes } from "../../src/machines/operation.ts";
 import type { Node } from "../../src/node/node.ts";
-import { finishUpgrade } from "../../src/node/upgrade.ts";
 import { execute } from "../../src/partition/answer.ts";
 import { pick } from "../draws.ts";
 import type { Host } from "./host.ts";
@@ -35,27 +34,20 @@ const newerOperation: Operation = {
 };
 
 export interface UpgradePlan {
-  /** The highest feature level of the old version. */
-  readonly oldLevel: number;
   readonly random: Random;
 }
 
 export class Upgrades {
   readonly #world: JoinedWorld & { violate(error: Violation): void };
   readonly #random: Random;
-  readonly #oldLevel: number;
   readonly #upgraded = new Set<number>();
   /** By partition: the lowest position that was seen at the highest level. */
   readonly #raisedAt = new Map<number, number>();
   #isOver = false;
 
-  constructor(
-    world: JoinedWorld & { violate(error: Violation): void },
-    { oldLevel, random }: UpgradePlan,
-  ) {
+  constructor(world: JoinedWorld & { violate(error: Violation): void }, { random }: UpgradePlan) {
     this.#world = world;
     this.#random = random;
-    this.#oldLevel = oldLevel;
   }
 
   get isFinished(): boolean {
@@ -67,7 +59,7 @@ export class Upgrades {
    * the new version.
    */
   maxLevelOf(host: Host): number {
-    return this.#upgraded.has(host.number) || host.disks > 1 ? maxLevel : this.#oldLevel;
+    return this.#upgraded.has(host.number) || host.disks > 1 ? maxLevel : minLevel;
   }
 
   start(): void {
@@ -116,7 +108,7 @@ export class Upgrades {
     };
     execute(partition, newerOperation).then(accepted, () => {});
     // A delayed proposal of an earlier upgrade names a lower level.
-    if (level === maxLevel) execute(partition, levelOperation(this.#oldLevel)).catch(() => {});
-    await finishUpgrade(node).catch(() => {});
+    if (level === maxLevel) execute(partition, levelOperation(minLevel)).catch(() => {});
+    await node.upgrade.finish().catch(() => {});
   }
 }

@@ -7,6 +7,7 @@
  *     put back    with its files put back, a cluster without a majority loses nothing
  *     no damage   a read error that passes is never answered with DATADAMAGED
  */
+import { minLevel } from "../../src/base/feature-level.ts";
 import { must } from "../../src/base/assert.ts";
 import type { Environment } from "../../src/base/environment.ts";
 import { chance, randomBelow } from "../../src/base/random.ts";
@@ -62,7 +63,7 @@ export async function runDamageSeed(
   const random = new SeededRandom(seed ^ 0xda3a);
   const shape = pick(random, [
     { hosts: 3 },
-    { hosts: 3, maxLevel: 3 },
+    { hosts: 3, maxLevel: minLevel },
     { hosts: 4, placement: "spread" },
   ] as const);
   const run = new DamageRun(seed, { ...shape, partitions: pick(random, [2, 3, 4]), onLine });

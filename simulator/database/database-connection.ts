@@ -83,10 +83,11 @@ export class DatabaseConnection implements LogDatabase {
 
   open(
     founded: DatabaseCluster,
-    check?: (found: DatabaseCluster | undefined) => void,
+    check?: (found: DatabaseCluster | undefined, nodes: readonly NodeRow[]) => void,
   ): Promise<DatabaseCluster & { wallMs: number }> {
     const database = this.#database;
-    return this.#call(() => ({ ...database.found(founded, check), wallMs: database.wallMs }));
+    const checkFound = (found: DatabaseCluster | undefined) => check?.(found, database.nodes());
+    return this.#call(() => ({ ...database.found(founded, checkFound), wallMs: database.wallMs }));
   }
 
   async exchange(exchange: Exchange): Promise<ExchangeAnswer> {
@@ -125,6 +126,10 @@ export class DatabaseConnection implements LogDatabase {
       this.heartbeatAtMs = this.#parts.time.monotonicMs();
       return this.#database.beat(node, facts);
     });
+  }
+
+  addNote(id: number, facts: string): Promise<void> {
+    return this.#call(() => this.#database.addNote(id, facts));
   }
 
   leave(node: number): Promise<void> {

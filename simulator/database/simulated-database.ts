@@ -153,14 +153,22 @@ export class SimulatedDatabase {
     };
   }
 
-  beat(node: number, facts: string): NodeRow[] {
-    const rows = [...this.#nodes].map(([each, row]) => ({
+  nodes(): NodeRow[] {
+    return [...this.#nodes].map(([each, row]) => ({
       node: each,
       facts: row.facts,
       ageMs: Math.abs(this.wallMs - row.beatMs),
     }));
+  }
+
+  beat(node: number, facts: string): NodeRow[] {
+    const rows = this.nodes();
     this.#nodes.set(node, { facts, beatMs: this.wallMs });
     return rows;
+  }
+
+  addNote(id: number, facts: string): void {
+    this.#nodes.getOrInsert(id, { facts, beatMs: 0 });
   }
 
   leave(node: number): void {

@@ -99,11 +99,9 @@ export interface Plan {
   readonly program: Program;
   /** The timeout of the outermost run. */
   readonly timeout?: number;
-  /** Version 0.7.0 has no `onExhausted`, and does not report a stopped call whose answer was lost. */
-  readonly hasReleasedWorkers?: true;
 }
 
-/** The parts that version 0.6.0 does not know. */
+/** The parts that a plan may leave out. */
 export type Feature = "map" | "answer";
 
 /** What lies around a part. */
@@ -281,13 +279,6 @@ export function randomPlan(
     : [tree(oneOf(1, 2, 4), outermost), tree(oneOf(1, 3, 6), outermost)];
   const timeout = maybe(0.15 + hangShare, oneOf(50, 200, 1_000, 5_000));
   return { seed, program: { is: "sequence", of }, ...present({ timeout }) };
-}
-
-export function forReleasedWorkers(plan: Plan): Plan {
-  const text = JSON.stringify(plan, (name, value: unknown) =>
-    name === "onExhausted" ? undefined : value,
-  );
-  return { ...(JSON.parse(text) as Plan), hasReleasedWorkers: true };
 }
 
 /** The program and all its parts. */

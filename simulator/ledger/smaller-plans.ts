@@ -6,7 +6,6 @@ import type { Plan } from "./program.ts";
 const seedsCount = 3;
 const requiredMembers = new Set([
   "seed",
-  "hasReleasedWorkers",
   "program",
   "is",
   "name",

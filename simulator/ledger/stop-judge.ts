@@ -65,8 +65,7 @@ function debtsOf(evidence: Evidence, { effects, refunds }: Ledger, runs: Snapsho
     if (undoes === "never" || refunds.has(effect.key)) continue;
     const what = `${isAnswered(effect) ? "finished" : "unfinished"} ${call.type} ${item} of ${call.id}`;
     const lacksResult = undoes !== "always" && !isAnswered(effect);
-    if (!lacksResult || evidence.plan.hasReleasedWorkers !== true)
-      debts.push({ what, at: effect.at, lacksResult, calls: [call, ...path.toReversed()] });
+    debts.push({ what, at: effect.at, lacksResult, calls: [call, ...path.toReversed()] });
   }
   for (const [id, { path, hasUndo }] of evidence.runs)
     if (hasUndo && runs.get(id)?.state === "done" && !refunds.has(id))

@@ -51,7 +51,7 @@ export const errorKinds = {
     status: 501,
     retryable: false,
     meaning:
-      "This node does not support the protocol or option. If the feature is new, run `truba upgrade finish` first.",
+      "This node does not support the protocol or option. If a process runs an older version, the message names it.",
   },
   // Conditions
   EXISTS: {

@@ -75,7 +75,7 @@ export const limits = {
   dedupIdMaxBytes: 1_024,
   /** Maximum length of a task's key. */
   taskKeyMaxBytes: 1_024,
-  /** Maximum length of a task's key or deduplication id until an upgrade from 0.6.0 is finished. */
+  /** A task's key or deduplication id of up to this length is stored in the short form. */
   shortKeyMaxBytes: 128,
   /** Maximum length of a task's name. */
   taskNameMaxBytes: 128,
@@ -159,11 +159,6 @@ export const limits = {
    * some expire.
    */
   keptEventsWhenFullCount: 256,
-  /**
-   * How often a queue that `keptEventsWhenFullCount` has stopped checks whether its next task's
-   * `keepDone` would free memory. It applies only until an upgrade is finished.
-   */
-  keptRoomCheckMs: 10_000,
   /** Highest rate limit that can be set on a queue, in deliveries per period. */
   rateMaxCount: 1_000_000,
   /** Default retention time of task results. */
@@ -434,7 +429,7 @@ export const limits = {
   historyReserveBytes: 2_097_152,
   /** Extra history records reserved for a run's failure, cancellation and undo steps. */
   historyReserveCount: 8_192,
-  /** From feature level 4 on: the size of a history with its reserve, whatever its `maxBytes`. */
+  /** The size of a history with its reserve, whatever its `maxBytes`. */
   historyCapacityBytes: 16_777_216,
   /** The same in records. */
   historyCapacityCount: 262_144,
@@ -1418,8 +1413,6 @@ export const limits = {
   ownerSilenceMs: 20_000,
   /** How long a locked data directory is retried before DATALOCKED. */
   ownerLockRetryMs: 500,
-  /** Below level 4 on a network volume: the owner whose name stays in `owner.json` this long wins. */
-  ownerSettleMs: 500,
   /** A copy that has replaced a shared directory is opened once it has not changed for this long. */
   sharedAtRestMs: 1_000,
   /** After a command of the shell has handed over a shared directory, it leaves the lock for this long. */
@@ -1428,6 +1421,8 @@ export const limits = {
   sharedLeaveMaxMs: 5_000,
   /** After a takeover, the other processes have this long to connect before the archive is closed. */
   sharedReconnectMaxMs: 2_000,
+  /** An upgrade is finished once only the new version has run for this long. Until then it can be rolled back. */
+  upgradeWaitMs: 86_400_000,
   /** The longest pause between attempts to lock a shared directory that nobody serves. */
   sharedLockRetryMaxMs: 2_000,
   /** The pause between those attempts after the archive has refused the directory. */

@@ -19,6 +19,7 @@ export function temporalTypeOf(value: unknown): string | undefined {
   return typeof tag === "string" && tag.startsWith("Temporal.") ? tag.slice(9) : undefined;
 }
 
+/** For code that browsers load too, because Safari lacks `Error.isError`. Other code uses that. */
 export function isError(value: unknown): value is Error {
   return value instanceof Error || /^\[object (?:Error|DOMException)\]$/.test(tagOf(value));
 }

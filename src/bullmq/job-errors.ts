@@ -1,5 +1,4 @@
 /** Errors that applications recognize by name or text. The texts must therefore be BullMQ's. */
-import { isError } from "../base/realm.ts";
 import { saysTooManyLosses } from "../protocol/reason.ts";
 import { notSupported, ways } from "./refusals.ts";
 
@@ -59,7 +58,7 @@ function isOfClass(thrown: unknown, name: string): boolean {
 
 /** Refuses BullMQ's errors for a job that was not moved. Other libraries use their names too. */
 export function failureOf(thrown: unknown): unknown {
-  if (!(isError(thrown) && /^bullmq:(movedTo|rateLimit)/.test(thrown.message))) return thrown;
+  if (!(Error.isError(thrown) && /^bullmq:(movedTo|rateLimit)/.test(thrown.message))) return thrown;
   return notSupported(
     confirmsMove(thrown) ? `${thrown.name} for a job that was not moved` : thrown.name,
     thrown.name === "WaitingChildrenError" ? ways.flows : ways.postpone,

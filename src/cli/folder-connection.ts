@@ -23,6 +23,7 @@ export async function joinFolder(given: string, isImport = false): Promise<Folde
   const directory = new SharedDirectory(path);
   const environment = systemEnvironment();
   const options = {
+    keepsLevel: true,
     // Other commands write little.
     walSegmentBytes: isImport ? undefined : limits.walSegmentMinBytes,
     // A command reads each value at most once.

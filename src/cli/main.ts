@@ -164,7 +164,7 @@ const finish = program
   .command("finish")
   .description("finish an upgrade now, instead of after a day; prevents rollback")
   .option("--without <NAME...>", "skip a dead member that was not upgraded");
-withNodeFlags(finish).action(async (options) => {
+withNodeFlags(withFolderFlag(finish)).action(async (options) => {
   const { runFinishUpgrade } = await import("./commands/upgrade.ts");
   await runFinishUpgrade(options);
 });

@@ -82,7 +82,8 @@ interface ClusterRoute {
 
 /** These members are documented at `Node`. */
 export interface ClusterNode {
-  readonly minLevel: number;
+  readonly startLevel: number;
+  readonly upgrade: { readonly newSinceMs: number | undefined };
   readonly identity: {
     readonly clusterId: string;
     readonly clusterName: string;

@@ -19,12 +19,12 @@ export interface MemoryBudget {
 
 export interface MemoryReport extends MemoryBudget {
   readonly isFull: boolean;
-  /** Memory usage, where 1 means full. Version 0.4.0 does not report it. */
-  readonly ratio?: number;
+  /** Memory usage, where 1 means full. */
+  readonly ratio: number;
 }
 
 export interface KnownNode extends Build {
-  /** The node's last memory report. Absent for this node and for version 0.4.0. */
+  /** The node's last memory report. Absent for this node. */
   readonly memory?: MemoryReport | undefined;
   /** Another node's last report of workers, if it had one. */
   readonly workers?: WorkerReport | undefined;
@@ -48,6 +48,8 @@ export interface KnownNode extends Build {
   readonly source: string;
   /** Set while the member is being removed: a phrase that describes the current step. */
   readonly removal?: string | undefined;
+  /** Another member's last report of `Upgrade.newSinceMs`. */
+  readonly newSinceMs?: number | undefined;
 }
 
 export interface ReplicaPlace {
@@ -106,7 +108,7 @@ export interface DatabaseState {
   readonly lostOperations: number;
 }
 
-export interface Upgrade {
+export interface LevelChange {
   readonly level: number;
   /** The names of dead members to leave out of the version check. */
   readonly without: readonly string[];
@@ -154,6 +156,8 @@ export interface ClusterView {
   readonly removedSources: readonly string[];
   /** All members in join order, including this node and dead ones. */
   nodes(): readonly KnownNode[];
+  /** The nodes that must support a feature level before it may begin. */
+  levelHolders(): readonly KnownNode[];
   /** A partition's running, non-leaving holders, leader first. At most the replication factor. */
   holders(partition: number): readonly KnownNode[];
   /** The replicas of each partition. On PostgreSQL, only this node's cache is listed. */
@@ -166,7 +170,7 @@ export interface ClusterView {
   replicated(wanted: Replication): Promise<number>;
   /**
    * Resolves when the placement is durable; replicas move afterwards. Rejects with TrubaError
-   * NOTSUPPORTED before feature level 2, BADVALUE on PostgreSQL, or with the error of a write.
+   * BADVALUE on PostgreSQL, or with the error of a write.
    */
   setPlacement(placement: Placement): Promise<void>;
   /** Resolves when the factor is durable. Rejects with a TrubaError. */
@@ -175,7 +179,7 @@ export interface ClusterView {
    * Resolves when the partitions may be raised to the feature level. Rejects with the errors of
    * `checkUpgrade`, or with the TrubaError of a write.
    */
-  agreeOnLevel(upgrade: Upgrade): Promise<void>;
+  agreeOnLevel(change: LevelChange): Promise<void>;
   /**
    * Starts a removal, which cannot be cancelled, and resolves with the member's node id once that
    * is durable. The removal is complete when {@link nodes} stops listing the id; until then the

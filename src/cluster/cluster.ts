@@ -10,7 +10,7 @@ import { must } from "../base/assert.ts";
 import { type Timer, delay } from "../base/time/clock.ts";
 import type { Environment } from "../base/environment.ts";
 import { TrubaError } from "../base/errors.ts";
-import { buildOf, supports } from "../base/feature-level.ts";
+import { buildOf } from "../base/feature-level.ts";
 import { limits } from "../base/limits.ts";
 import type { Address, Connection, ConnectionEvents } from "../base/network/network.ts";
 import { addressText } from "../base/network/addresses.ts";
@@ -47,7 +47,15 @@ import { OwnReports } from "./own-reports.ts";
 import { Peers, type Purpose } from "./links/peers.ts";
 import { planned } from "./roster/planner.ts";
 import { RosterView } from "./status/roster-view.ts";
-import { isRemoved, memberOf, nextRoster, noAddress, targetVoterCount } from "./roster/roster.ts";
+import {
+  type Roster,
+  isRemoved,
+  memberOf,
+  nextRoster,
+  noAddress,
+  targetVoterCount,
+  withServedLevel,
+} from "./roster/roster.ts";
 import { assertRosterChange } from "./roster/roster-invariants.ts";
 import { LocalReplicas } from "./local-replicas.ts";
 import { StatusReporter } from "./status/status-reporter.ts";
@@ -350,15 +358,12 @@ export class Cluster implements PeerSender, NodeWatch {
     return roster !== undefined;
   }
 
-  /** On the leader of partition 0: proposes the roster that the nodes' statuses call for. */
+  /** Any member raises an old level, because a leader of the previous release would not. */
   #proposeRoster(): void {
     const local = this.#local;
-    if (this.#isProposing || must(this.#node.partitions[0]).ledTerm === 0) return;
+    if (this.#isProposing) return;
     const { roster } = local;
-    const next = nextRoster(roster, [local, ...this.#statuses.current], {
-      ...this.#changes.progress,
-      planned: this.directory.forwards ? planned(roster, this.#surveyor.survey) : roster,
-    });
+    const next = withServedLevel(roster) ?? this.#leadersRoster(roster);
     if (next === undefined) return;
     assertRosterChange(roster, next);
     this.#isProposing = true;
@@ -369,6 +374,15 @@ export class Cluster implements PeerSender, NodeWatch {
       this.#peers.broadcast(sectionKinds.roster, JSON.stringify(local.roster));
     };
     local.propose(next).then(ended, ended);
+  }
+
+  /** On the leader of partition 0: the roster that the nodes' statuses call for. */
+  #leadersRoster(roster: Roster): Roster | undefined {
+    if (must(this.#node.partitions[0]).ledTerm === 0) return undefined;
+    return nextRoster(roster, [this.#local, ...this.#statuses.current], {
+      ...this.#changes.progress,
+      planned: this.directory.forwards ? planned(roster, this.#surveyor.survey) : roster,
+    });
   }
 
   /**
@@ -442,12 +456,8 @@ export class Cluster implements PeerSender, NodeWatch {
     this.health.invalidate();
     this.#boundClock();
     if (typeof status.logMs === "number") this.#parts.heardTime(status.logMs);
-    const link = this.#peers.linkTo(from);
-    if (link === undefined) return;
-    // A link ends with its processes, so it need not wait for the cluster's feature level.
-    const sharedLevel = Math.min(buildOf(status.facts).maxLevel, this.#node.build.maxLevel);
-    link.abbreviates = supports(sharedLevel, "abbreviatedHeartbeats");
-    if (status.roster < roster.version) link.send(sectionKinds.roster, JSON.stringify(roster));
+    if (status.roster < roster.version)
+      this.#peers.linkTo(from)?.send(sectionKinds.roster, JSON.stringify(roster));
   }
 
   #step(from: number, partition: number, message: Message): void {

@@ -5,7 +5,7 @@
  */
 import { must } from "../base/assert.ts";
 import { type TrubaError, errorText, systemErrorCode } from "../base/errors.ts";
-import { supports } from "../base/feature-level.ts";
+import { firstLevel } from "../base/feature-level.ts";
 import type { Logger } from "../base/logger.ts";
 import type { RaftGroup } from "../log/raft/raft-group.ts";
 import { growthRanks } from "../machines/growth.ts";
@@ -70,15 +70,14 @@ export class LocalReplicas {
     const { membership, partitions, replicationFactor } = this.#node.identity;
     if (membership !== undefined) return membership.roster;
     const factor = replicationFactor.explicitFactor ?? 0;
-    // A standalone node takes the highest level automatically. But it may have crashed between
-    // committing its first roster and writing `node.json`, and then that roster's level applies.
+    // The node may have crashed between committing its first roster and writing `node.json`, and
+    // then that roster's level applies.
     const first = must(this.#node.partitions[0]);
     const logged = first.stack.members;
-    const ownLevel = Math.max(first.level, this.#node.minLevel);
+    const ownLevel = Math.max(first.level, this.#node.startLevel);
     const level = logged.version > 0 ? levelOf(readRoster(logged.text)) : ownLevel;
     const { expected, wasRestored } = this.#node.identity;
-    const isSpread =
-      this.#node.identity.placement === "spread" && supports(level, "spreadPlacement");
+    const isSpread = this.#node.identity.placement === "spread";
     const inputs = [this.facts, factor, level, isSpread];
     if (this.#lone?.inputs.every((input, at) => input === inputs[at]) !== true) {
       const lone = standaloneRoster(this.facts, { partitions, factor, level });
@@ -179,7 +178,8 @@ export class LocalReplicas {
    */
   async propose(roster: Roster): Promise<boolean> {
     // Exempt from the limits on new data: a cluster that rejects writes may need this to recover.
-    const operation = { ...rosterOperation(roster), growth: growthRanks.none };
+    // It also raises an old level, so a host of the previous release must accept it at any level.
+    const operation = { ...rosterOperation(roster), growth: growthRanks.none, level: firstLevel };
     const outcome = await must(this.#node.routes[0]).execute(operation);
     return outcome.kind === "count" && outcome.count === 1;
   }

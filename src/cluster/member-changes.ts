@@ -98,10 +98,7 @@ export class MemberChanges {
     if (leader === local.facts.node) return duties.settledVoters(partition);
     const status = statuses.isUp(leader) ? statuses.last(leader) : undefined;
     if (status?.roster !== local.roster.version) return undefined;
-    if (status.voters !== undefined) return status.voters[partition] ?? undefined;
-    // A leader of version 0.4.0 does not report voters, and never removes a member.
-    const { configuration } = must(local.raftGroup(partition)).raft;
-    return configuration.outgoing.length === 0 ? configuration.voters : undefined;
+    return status.voters[partition] ?? undefined;
   }
 
   #movingStep({ replicas }: Member): string {

@@ -28,14 +28,6 @@ const agingSegmentShare = 1 / 32;
 const growthRatio = 2;
 
 const plenty: DiskSpace = { level: "enough", freeBytes: Infinity, neededBytes: 0 };
-/** Versions before 0.7.0 report only that they are below their reserve. */
-const belowReserve: DiskSpace = {
-  level: "short",
-  freeBytes: 0,
-  neededBytes: 0,
-  fitsResults: true,
-  fitsBegun: true,
-};
 
 /** The steps of a disk that fills up, named after what it begins to refuse. */
 const steps = { nothing: 0, data: 1, failures: 2, results: 3, begun: 4, work: 5, all: 6 } as const;
@@ -121,10 +113,9 @@ export class MemberDisks {
     let spareBytes = Infinity;
     for (const { facts, disk, health } of statuses.current) {
       const grownBytes = this.#acceptedBytes - (this.#writtenAt.get(facts.node) ?? 0);
-      const known = health?.isDiskFull === true ? belowReserve : plenty;
       let space = disk
         ? judgeSpace({ ...disk, valueBytes: disk.valueBytes + growthRatio * grownBytes })
-        : known;
+        : plenty;
       // It commits nothing, even if it has some space.
       if (health?.stuck?.isBehind === true) space = { ...space, level: "none" };
       spaces.set(facts.node, space);

@@ -665,7 +665,6 @@ export class Documents implements DocumentService, DocumentExchange {
       try {
         await document.use();
         if (!document.store.hasRescued || this.#journal.failed) continue;
-        // Version 0.6.0 would not serve the document while the file exists.
         this.#absorbing = document.checkpoint();
         await this.#absorbing;
       } catch (error) {

@@ -73,15 +73,7 @@ export function respBackend(channel: RespChannel): ConsoleBackend {
     ];
     for (let at = 0; at < body.length; at += limits.valueMaxBytes)
       words.push(body.subarray(at, at + limits.valueMaxBytes));
-    try {
-      yield* channel.stream("TRUBA.CONSOLE", words, signal);
-    } catch (error) {
-      if (!(error instanceof TrubaError && saysUnknownCommand(error.message))) throw error;
-      throw new TrubaError(
-        "NOTSUPPORTED",
-        "a mounted console needs a server of version 0.6.0 or later",
-      );
-    }
+    yield* channel.stream("TRUBA.CONSOLE", words, signal);
   };
 }
 

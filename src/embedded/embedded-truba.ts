@@ -148,11 +148,11 @@ export class EmbeddedTruba extends Truba {
   }
 
   /**
-   * Enables this version's features after you have upgraded all processes of a PostgreSQL log or
-   * shared directory. Older versions cannot open the log afterwards. Calling it again has no
-   * effect. `without` names dead instances to skip. Resolves with the new feature level.
+   * Finishes an upgrade now, instead of a day after the last process of the previous version has
+   * gone. Older versions cannot open the log afterwards. Calling it again has no effect. `without`
+   * names dead instances to skip. Resolves with the new feature level.
    *
-   * Rejects with TrubaError BADCHANGE if an instance runs an older version.
+   * Rejects with TrubaError BADCHANGE if an instance or process runs an older version.
    * @example const { level } = await db.finishUpgrade();
    */
   async finishUpgrade(options?: {

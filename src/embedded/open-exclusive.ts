@@ -16,7 +16,6 @@ import { untilArchived } from "../node/archive/archive-wait.ts";
 import { emergencyStop } from "../node/emergency-stop.ts";
 import { LocalChannel } from "../node/local-channel.ts";
 import { Node } from "../node/node.ts";
-import { warnOfUpgrade, finishUpgrade } from "../node/upgrade.ts";
 import { channelClosed } from "../protocol/channel.ts";
 import { administration } from "./administration.ts";
 import { readArchiveOption } from "./archive-option.ts";
@@ -50,7 +49,6 @@ export async function openExclusive(
         kinds: options.sessions?.map(({ kind, settings }) => kindOfClient(kind, settings)),
       },
     );
-    warnOfUpgrade(node, logger);
     const ports = new Ports({ node, logger, freeBytes: () => files.freeBytesSync(directory) });
     const stop = async (): Promise<void> => {
       // On an injected clock the grace period might never end.
@@ -99,7 +97,7 @@ export async function openExclusive(
         },
         async raiseLevel(without) {
           if (node.failure !== undefined) throw emergencyStop(node.failure);
-          return finishUpgrade(node, without);
+          return node.upgrade.finish(without);
         },
       }),
     );

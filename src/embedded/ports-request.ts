@@ -57,7 +57,7 @@ export class PortsRequest {
       const reply = await caller.read((call) => channel.command(["TRUBA.WANTPORTS"], call));
       return textIn(reply) as PortsAnswer;
     } catch (error) {
-      // Version 0.6.0 lacks the command, and other calls report an absent owner.
+      // Other calls report an absent owner.
       if (error instanceof TrubaError) return undefined;
       throw error;
     }

@@ -7,7 +7,7 @@ import { errorText, hasCode, TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import type { ProcessHold } from "../base/time/process-hold.ts";
 import { type Caller, isTriedAgain } from "../client/caller.ts";
-import { type ArchiveWait, noArchive } from "../node/archive/archive-wait.ts";
+import type { ArchiveWait } from "../node/archive/archive-wait.ts";
 import { channelClosed } from "../protocol/channel.ts";
 import type { PortsRequest } from "./ports-request.ts";
 import type { SharedChannel } from "./shared-channel.ts";
@@ -87,8 +87,6 @@ export class SharedArchiveWaits {
       try {
         return await channel.waitBeside(["TRUBA.ARCHIVED", "WAIT", "1d"], signal);
       } catch (error) {
-        // Version 0.6.0 lacks the command.
-        if (hasCode(error, "ERR")) throw noArchive();
         if (isTriedAgain(error)) await caller.pause(caller.waitMs(attempts, error), signal);
         else if (mayBeShell && hasCode(error, "BADCONFIG")) {
           mayBeShell = false;

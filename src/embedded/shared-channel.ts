@@ -33,6 +33,7 @@ export class SharedChannel extends RespChannel {
       network: folder,
       addresses: [folder.directory.address],
       discover: false,
+      finishesUpgrade: true,
       processLabel: processLabel(),
       insert: insertIntoInbox,
       isInNodeProcess: () => folder.isOwner,
@@ -106,7 +107,6 @@ export class SharedChannel extends RespChannel {
         await this.command(["TRUBA.LEAVE"], { untilMs });
         return;
       } catch (error) {
-        // Version 0.7.0 lacks the command, and closes the archive itself.
         if (!isTriedAgain(error) || !this.#folder.mayGetOwner) return;
         await delay(clock, limits.clientRetryMinMs);
       }

@@ -1,6 +1,5 @@
 /** Makes sure that it does not matter which process of a shared directory is its owner. */
 import { TrubaError } from "../base/errors.ts";
-import { maxLevel } from "../base/feature-level.ts";
 import { limits } from "../base/limits.ts";
 import { shown } from "../base/shown-value.ts";
 import { durationText } from "../base/time/duration.ts";
@@ -43,7 +42,7 @@ export function settingsOf(options: OpenOptions, archive: ArchiveOptions | undef
 
 /** Throws TrubaError BADCONFIG if this process could not take over, and warns of the rest. */
 export function compareWithOwner(
-  { logger, channel }: Caller,
+  { logger }: Caller,
   own: {
     readonly options: OpenOptions;
     readonly log: string | undefined;
@@ -70,11 +69,6 @@ export function compareWithOwner(
   for (const [name, value] of Object.entries(settings))
     if (differs(value, others[name]) && (archive === written || !name.startsWith("archive.")))
       logger.warn({}, difference(name, value, others[name]));
-  if ((channel.level ?? 1) < maxLevel)
-    logger.warn(
-      {},
-      `the data is at feature level ${channel.level}; once all processes run this version, call db.finishUpgrade()`,
-    );
 }
 
 function difference(name: string, mine: unknown, theirs: unknown): string {
@@ -89,8 +83,7 @@ function difference(name: string, mine: unknown, theirs: unknown): string {
 /** Creates the kinds as a client. The node's own list would close those of other processes. */
 export async function createKinds(caller: Caller, wanted: readonly SessionKind[]): Promise<void> {
   if (wanted.length === 0) return;
-  // At level 1 the database must still open, so that its upgrade can be finished.
-  for (const { kind, settings } of caller.supports("createdKinds") ? wanted : [])
+  for (const { kind, settings } of wanted)
     await caller.call("session.createkind", { kind, ...settings, alter: true });
   const { kinds } = await caller.call("session.kinds", {});
   for (const { kind, settings } of wanted) {

@@ -11,6 +11,7 @@
  */
 import { assert, must } from "../base/assert.ts";
 import { viewOf } from "../base/bytes.ts";
+import { minLevel } from "../base/feature-level.ts";
 import type { Verb } from "../protocol/verbs/requests.ts";
 import type { Effect, Traits } from "../protocol/verbs/verb-facts.ts";
 import { verbs } from "../protocol/verbs/verbs.ts";
@@ -19,33 +20,34 @@ import type { ByteWriter } from "./byte-writer.ts";
 
 type OperationTraits = Pick<Traits, "effect" | "level">;
 
-const traitsByCode: OperationTraits[] = [];
+const traitsByCode: { readonly effect: Effect; readonly level: number }[] = [];
 
 /** An operation has the traits of its verb, or else states its own. */
 function define<const Code extends number>(code: Code, of: Verb | OperationTraits): Code {
   assert(traitsByCode[code] === undefined, "an operation code is defined twice");
-  const { effect, level } = typeof of === "string" ? verbs[of].traits : of;
+  const traits: OperationTraits = typeof of === "string" ? verbs[of].traits : of;
+  const { effect, level = minLevel } = traits;
   traitsByCode[code] = { effect, level };
   return code;
 }
 
-/** Codes are stored in logs, so their meaning and level must never change. */
+/** Codes are stored in logs, so their meaning must never change. */
 export const operationCodes = {
-  group: define(1, { effect: "adds", level: 1 }),
-  due: define(2, { effect: "drains", level: 1 }),
-  digest: define(3, { effect: "drains", level: 1 }),
-  disconnected: define(4, { effect: "drains", level: 1 }),
-  restarted: define(5, { effect: "drains", level: 1 }),
-  forget: define(6, { effect: "drains", level: 1 }),
-  begin: define(7, { effect: "adds", level: 1 }),
-  ended: define(8, { effect: "drains", level: 1 }),
-  digestSaid: define(9, { effect: "drains", level: 1 }),
-  levelSet: define(10, { effect: "drains", level: 1 }),
+  group: define(1, { effect: "adds" }),
+  due: define(2, { effect: "drains" }),
+  digest: define(3, { effect: "drains" }),
+  disconnected: define(4, { effect: "drains" }),
+  restarted: define(5, { effect: "drains" }),
+  forget: define(6, { effect: "drains" }),
+  begin: define(7, { effect: "adds" }),
+  ended: define(8, { effect: "drains" }),
+  digestSaid: define(9, { effect: "drains" }),
+  levelSet: define(10, { effect: "drains" }),
   recordSet: define(16, "record.set"),
   recordDelete: define(17, "record.delete"),
   recordGet: define(18, "record.get"),
   recordCheck: define(19, "record.check"),
-  recordExpire: define(20, { effect: "configures", level: 1 }),
+  recordExpire: define(20, { effect: "configures" }),
   queueCreate: define(32, "queue.create"),
   queueAlter: define(33, "queue.alter"),
   queueDelete: define(34, "queue.delete"),
@@ -61,7 +63,7 @@ export const operationCodes = {
   queueExtend: define(44, "queue.extend"),
   queueCheck: define(45, "queue.check"),
   queuePushTraced: define(46, "queue.push"),
-  queueResult: define(47, { effect: "advances", level: 1 }),
+  queueResult: define(47, { effect: "advances" }),
   queueProgress: define(48, "queue.progress"),
   sessionNew: define(64, "session.new"),
   sessionAppend: define(65, "session.append"),
@@ -73,27 +75,27 @@ export const operationCodes = {
   sessionRevive: define(71, "session.revive"),
   sessionOpen: define(72, "session.new"),
   sessionSignal: define(73, "session.signal"),
-  sessionKinds: define(80, { effect: "configures", level: 1 }),
-  sessionNameKinds: define(81, { effect: "configures", level: 1 }),
+  sessionKinds: define(80, { effect: "configures" }),
+  sessionNameKinds: define(81, { effect: "configures" }),
   sessionCloseKind: define(82, "session.closekind"),
-  rosterSet: define(96, { effect: "configures", level: 1 }),
-  dueByWall: define(112, { effect: "drains", level: 1 }),
+  rosterSet: define(96, { effect: "configures" }),
+  dueByWall: define(112, { effect: "drains" }),
   scheduleCreate: define(113, "schedule.create"),
   schedulePause: define(114, "schedule.pause"),
   scheduleResume: define(115, "schedule.resume"),
   scheduleRun: define(116, "schedule.run"),
   scheduleDelete: define(117, "schedule.delete"),
-  scheduleStep: define(118, { effect: "adds", level: 1 }),
-  recordIncrement: define(128, { effect: "adds", level: 2 }),
-  closed: define(129, { effect: "drains", level: 2 }),
-  stopped: define(130, { effect: "drains", level: 2 }),
+  scheduleStep: define(118, { effect: "adds" }),
+  recordIncrement: define(128, { effect: "adds" }),
+  closed: define(129, { effect: "drains" }),
+  stopped: define(130, { effect: "drains" }),
   sessionTurn: define(131, "session.turn"),
   sessionRemove: define(132, "session.remove"),
-  sessionSignalOfKind: define(133, { effect: "informs", level: 2 }),
+  sessionSignalOfKind: define(133, { effect: "informs" }),
   sessionCreateKind: define(134, "session.createkind"),
-  writerLeft: define(135, { effect: "drains", level: 2 }),
-  inboxPush: define(136, { effect: "adds", level: 2 }),
-  inboxForget: define(137, { effect: "drains", level: 2 }),
+  writerLeft: define(135, { effect: "drains" }),
+  inboxPush: define(136, { effect: "adds" }),
+  inboxForget: define(137, { effect: "drains" }),
   workflowDefine: define(138, "workflow.define"),
   workflowStart: define(139, "workflow.start"),
   workflowSignal: define(140, "workflow.signal"),
@@ -102,36 +104,36 @@ export const operationCodes = {
   workflowRemove: define(143, "workflow.remove"),
   workflowTurn: define(144, "workflow.turn"),
   workflowReceipt: define(145, "workflow.receipt"),
-  reserved: define(146, { effect: "drains", level: 3 }),
+  reserved: define(146, { effect: "drains" }),
   queueReclaim: define(147, "queue.reclaim"),
   sessionReclaim: define(148, "session.reclaim"),
-  queueReviveFound: define(149, { effect: "drains", level: 3 }),
-  workflowSignalOrStart: define(150, { effect: "adds", level: 3 }),
+  queueReviveFound: define(149, { effect: "drains" }),
+  workflowSignalOrStart: define(150, { effect: "adds" }),
   workflowFail: define(151, "workflow.fail"),
   workflowDelete: define(152, "workflow.delete"),
   queuePushForRun: define(153, "workflow.pushtask"),
   queueCheckForRun: define(154, "workflow.checktask"),
   queueCancelForRun: define(155, "workflow.checktask"),
   // It only moves a result from one partition to another, and must never be refused.
-  workflowReply: define(156, { effect: "drains", level: 3 }),
-  messageDelivered: define(157, { effect: "drains", level: 3 }),
-  workflowRewind: define(158, { effect: "configures", level: 3 }),
+  workflowReply: define(156, { effect: "drains" }),
+  messageDelivered: define(157, { effect: "drains" }),
+  workflowRewind: define(158, { effect: "configures" }),
   workflowEmit: define(159, "workflow.emit"),
-  thresholdSet: define(160, { effect: "drains", level: 3 }),
-  queueDamaged: define(161, { effect: "drains", level: 3 }),
-  sessionDamaged: define(162, { effect: "drains", level: 3 }),
-  pressureSet: define(163, { effect: "drains", level: 4 }),
-  workflowRetryOnly: define(164, { effect: "configures", level: 4 }),
-  queueStopForRun: define(165, { effect: "drains", level: 4 }),
+  thresholdSet: define(160, { effect: "drains" }),
+  queueDamaged: define(161, { effect: "drains" }),
+  sessionDamaged: define(162, { effect: "drains" }),
+  pressureSet: define(163, { effect: "drains" }),
+  workflowRetryOnly: define(164, { effect: "configures" }),
+  queueStopForRun: define(165, { effect: "drains" }),
   queueOnDead: define(166, "queue.ondead"),
   queueReport: define(167, "queue.report"),
-  queuePurgeDone: define(168, { effect: "drains", level: 4 }),
-  queueReviveCounted: define(171, { effect: "drains", level: 4 }),
-  queueReviveFoundCounted: define(172, { effect: "drains", level: 4 }),
-  queueAlterPriorities: define(176, { effect: "configures", level: 4 }),
+  queuePurgeDone: define(168, { effect: "drains" }),
+  queueReviveCounted: define(171, { effect: "drains" }),
+  queueReviveFoundCounted: define(172, { effect: "drains" }),
+  queueAlterPriorities: define(176, { effect: "configures" }),
   queueResults: define(178, "queue.ackmany"),
-  workflowOffload: define(179, { effect: "drains", level: 4 }),
-  workflowTrim: define(180, { effect: "drains", level: 4 }),
+  workflowOffload: define(179, { effect: "drains" }),
+  workflowTrim: define(180, { effect: "drains" }),
   workflowCarry: define(184, "workflow.carry"),
   workflowAsk: define(186, "workflow.ask"),
   workflowForget: define(187, "workflow.forget"),
@@ -171,7 +173,7 @@ export function writeAtomic(
   group: AtomicOperations,
   requestId: Buffer | undefined,
 ): { level: number; onlyReads: boolean } {
-  let level = 1;
+  let level = minLevel;
   let onlyReads = true;
   writer.beginAtomic(group.count, requestId);
   for (const operation of group.operations()) {
@@ -207,7 +209,7 @@ export interface Operation {
   readonly code: number;
   /** The slot of the operation's key, which determines the partition. */
   readonly slot: number;
-  /** Set if one of its fields needs a higher feature level than its code. */
+  /** Set if it needs another feature level than its code, as for a new field. */
   readonly level?: number | undefined;
   /** Set to 0 if this operation adds no data although its code usually does. See `growth.ts`. */
   readonly growth?: 0 | undefined;

@@ -4,7 +4,7 @@
  */
 import { assert, must } from "../base/assert.ts";
 import { TrubaError } from "../base/errors.ts";
-import { supports } from "../base/feature-level.ts";
+import { minLevel } from "../base/feature-level.ts";
 import { limits } from "../base/limits.ts";
 import type { Steps } from "../base/time/steps.ts";
 import type { State } from "../state/state.ts";
@@ -40,6 +40,7 @@ import { PressureMachine } from "./pressure.ts";
 import { QueueMachine } from "./queues/queues.ts";
 import { RecordMachine } from "./records/records.ts";
 import type { TableSlots } from "./row-slots.ts";
+import { supports } from "./rule-levels.ts";
 import { ScheduleMachine } from "./schedules/schedules.ts";
 import { SessionMachine } from "./sessions/sessions.ts";
 import { ThresholdMachine } from "./threshold.ts";
@@ -271,7 +272,7 @@ export class MachineStack {
       );
     }
     assert(
-      levelOfCode(operation.code) <= this.level.current,
+      levelOfCode(operation.code) <= Math.max(this.level.current, minLevel),
       "the operation needs a higher feature level",
     );
     return machine.apply(operation, moment);

@@ -4,7 +4,6 @@ import type { Environment } from "../base/environment.ts";
 import { TrubaError, systemErrorCode } from "../base/errors.ts";
 import type { FileSystem } from "../base/files/file-system.ts";
 import { silentLogger } from "../base/logger.ts";
-import { isError } from "../base/realm.ts";
 import { namesArchive } from "./archive/archive-errors.ts";
 import { ArchiveState, type StoredState } from "./archive/archive-state.ts";
 import { isConfirmed, readIdentity } from "./identity/identity.ts";
@@ -16,7 +15,7 @@ export function withDamageRemedy(
   directory: string,
 ): unknown {
   const { files } = environment;
-  if (!isError(error) || advisesTrubaCommand(error.message)) return error;
+  if (!Error.isError(error) || advisesTrubaCommand(error.message)) return error;
   const isUnreadable = [error, error.cause].some((each) => systemErrorCode(each) === "EIO");
   const isDamage = error instanceof TrubaError && error.code === "DATADAMAGED";
   if (!isUnreadable && !isDamage) return error;

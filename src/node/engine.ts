@@ -10,9 +10,19 @@ import type { TrubaError } from "../base/errors.ts";
 import type { ClusterView } from "../cluster/cluster-view.ts";
 import type { NodeWatch } from "../partition/failure-detector.ts";
 
+/** Where a node keeps the start of the day that ends an upgrade (upgrade.ts). */
+export interface UpgradeNote {
+  /**
+   * Since when only this version has run, in wall time. It outlasts a restart, but another version
+   * erases it by running. Losing it only delays the upgrade.
+   */
+  newSinceMs?: number | undefined;
+}
+
 export interface Engine {
   /** The nodes that share the log. It can be read only once the replicas are open. */
   readonly view: ClusterView;
+  readonly upgradeNote: UpgradeNote;
   /** Reports to the partitions which nodes are alive. */
   readonly watch: NodeWatch;
   /**

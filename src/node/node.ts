@@ -7,10 +7,9 @@
  * lifecycle.ts has the node's phase, and shutdown.ts stops the parts.
  */
 import { assert, must } from "../base/assert.ts";
-import { isError } from "../base/realm.ts";
 import type { Clock } from "../base/time/clock.ts";
 import type { Environment } from "../base/environment.ts";
-import type { Build } from "../base/feature-level.ts";
+import { type Build, minLevel } from "../base/feature-level.ts";
 import { limits } from "../base/limits.ts";
 import { MemoryFileSystem } from "../base/files/memory-file-system.ts";
 import { randomSafeInteger } from "../base/random.ts";
@@ -47,7 +46,7 @@ import { leadAlone } from "./start/log-replay.ts";
 import { ReplicaChanges } from "./replicas/replica-changes.ts";
 import { Replicas, ReplicaDamage, type SharedParts } from "./replicas/replicas.ts";
 import { Shutdown } from "./shutdown.ts";
-import { type Identity, levelOfFormat } from "./identity/identity.ts";
+import type { Identity } from "./identity/identity.ts";
 import { HistoryRoom } from "./history-room.ts";
 import { LogWatch } from "./log-watch.ts";
 import { MemoryLimit } from "./memory-limit.ts";
@@ -63,10 +62,10 @@ import { type UnusableReplica, memberReplica } from "./replicas/replication.ts";
 import { Requests } from "./requests/requests.ts";
 import type { RoutedNode } from "./routing/route-parts.ts";
 import type { PartitionRoute } from "./routing/route.ts";
-import { maybeRaiseFormat } from "./start/older-versions.ts";
 import { Routing } from "./routing/routing.ts";
 import { DatabaseEngine } from "./database/database-engine.ts";
 import { type TurnCallbacks, TurnLoop } from "./turns.ts";
+import { Upgrade } from "./upgrade.ts";
 import { WorkWatch } from "./work-watch.ts";
 import { WorkerLists } from "./worker-lists.ts";
 import { WorkingSpace } from "./working-space.ts";
@@ -77,7 +76,8 @@ export class Node {
   readonly identity: Identity;
   readonly build: Build;
   /** A standalone node raises its data to this feature level when it starts. */
-  readonly minLevel: number;
+  readonly startLevel: number;
+  readonly upgrade: Upgrade;
   readonly wal: Wal;
   readonly values: ValueStore;
   readonly startedMs: number;
@@ -136,8 +136,7 @@ export class Node {
     this.#directory = directory;
     this.identity = directory.identity;
     this.build = ownBuild(options);
-    const keptLevel = this.identity.createdAtLevel ?? levelOfFormat(this.identity);
-    this.minLevel = Math.min(options.keepsLevel ? keptLevel : Infinity, this.build.maxLevel);
+    this.startLevel = Math.min(this.identity.createdAtLevel ?? minLevel, this.build.maxLevel);
     this.wal = wal;
     this.inbox = database?.database.inbox;
     this.backups = new Backups({ ...environment, clock }, this, directory.path);
@@ -196,6 +195,7 @@ export class Node {
     });
     this.routing = this.#makeRouting(clock, options);
     this.requests = this.#makeRequests(clock, idRoom);
+    this.upgrade = this.#makeUpgrade(clock, options);
     this.replicaChanges = this.#makeReplicaChanges();
     this.archive = directory.archive && new Archive(environment, this, directory.archive);
     this.#shutdown = this.#makeShutdown();
@@ -241,7 +241,7 @@ export class Node {
     try {
       const node = new Node(environment, directory, options);
       directory.watch((event) => {
-        if (isError(event)) node.fail(event);
+        if (Error.isError(event)) node.fail(event);
         else node.setDiskSpace(event);
       });
       if (node.failure !== undefined) throw node.failure;
@@ -341,12 +341,6 @@ export class Node {
     } catch {
       return undefined;
     }
-  }
-
-  /** Marks the data directory with the cluster's feature level. */
-  storeLevel(): void {
-    if (!this.#lifecycle.hasEnded)
-      maybeRaiseFormat(this.#directory.lock, this.identity, this.cluster.level);
   }
 
   /** Rejects new data while disk space is low, and all writes once the log cannot grow. */
@@ -457,6 +451,7 @@ export class Node {
         dataBytes: () => this.memory.dataBytes,
       }),
       targetLevel: () => this.cluster.level,
+      askForLevel: (level) => this.upgrade.askForLevel(level),
       nameOf: (id) => this.engine.nameOf(id) ?? String(id),
       referenceMinBytes: (current) => options.values?.minBytes ?? this.#defaultMinBytes(current),
       watch: this.engine.watch,
@@ -489,9 +484,16 @@ export class Node {
       routes,
       isAlone: () => this.engine.isAlone,
       replicaCount: () => this.cluster.replicas,
-      level: () => this.cluster.level,
       documents: () => this.documents,
     });
+  }
+
+  #makeUpgrade(clock: Clock, { isShared = false, keepsLevel = false }: NodeOptions): Upgrade {
+    const { cluster, routes, engine, build } = this;
+    const { logger } = this.#environment;
+    const note = engine.upgradeNote;
+    const level = build.maxLevel;
+    return new Upgrade({ clock, logger, level, cluster, routes, note, isShared, keepsLevel });
   }
 
   #makeReplicaChanges(): ReplicaChanges {
@@ -525,7 +527,6 @@ export class Node {
       backups: this.backups,
       archive: this.archive,
       documents: () => this.#documents,
-      storeLevel: () => this.storeLevel(),
       onFailed: (error) => {
         for (const listener of this.#turnEnded) listener();
         this.#fatal(error);
@@ -600,6 +601,7 @@ export class Node {
     if (database === undefined) return undefined;
     return new DatabaseEngine(this.#environment, database, {
       build: this.build,
+      hasOldProcesses: () => this.upgrade.hasOldProcesses,
       memory: this.memory,
       workers: this.workers,
       logClock,
@@ -658,8 +660,8 @@ export class Node {
     this.#turns.begin();
     await this.engine.start();
     this.memory.tick();
-    this.storeLevel();
     this.#lifecycle.serve();
+    this.upgrade.start();
     const rows = this.partitions.reduce((sum, partition) => sum + partition.state.rows, 0);
     const partitions = this.partitions.length;
     logger.info({ rows, partitions, ms: Math.round(clock.monotonicMs() - started) }, "recovered");
@@ -673,7 +675,7 @@ export class Node {
       fail: (error) => node.fail(error),
       secondPassed: () => {
         node.memory.tick();
-        node.storeLevel();
+        node.upgrade.tick();
         node.archive?.tick();
         node.logWatch.tick();
         node.workWatch.tick();

@@ -5,12 +5,13 @@ import type { ClusterView } from "../cluster/cluster-view.ts";
 import type { Cluster } from "../cluster/cluster.ts";
 import type { NodeWatch } from "../partition/failure-detector.ts";
 import type { Wal } from "../wal/wal.ts";
-import type { Engine } from "./engine.ts";
+import type { Engine, UpgradeNote } from "./engine.ts";
 import type { Identity } from "./identity/identity.ts";
 import type { OpenedDirectory } from "./start/node-start.ts";
 
 export class RaftEngine implements Engine {
   readonly view: ClusterView;
+  readonly upgradeNote: UpgradeNote;
   readonly watch: NodeWatch;
   readonly canKeepValues: boolean;
   readonly documentRefusal = undefined;
@@ -19,8 +20,9 @@ export class RaftEngine implements Engine {
   readonly #identity: Identity;
   readonly #wal: Wal;
 
-  constructor(files: FileSystem, { identity, wal }: OpenedDirectory, peers: Cluster) {
+  constructor(files: FileSystem, { identity, wal, lock }: OpenedDirectory, peers: Cluster) {
     this.view = peers.view;
+    this.upgradeNote = lock;
     this.watch = peers;
     // In files that are in memory, values would only escape the memory limit.
     this.canKeepValues = !(files instanceof MemoryFileSystem);

@@ -43,7 +43,6 @@ interface ShutdownParts {
   readonly archive: Archive | undefined;
   /** Returns `undefined` early in the start, when the node can already fail. */
   readonly documents: () => Documents | undefined;
-  readonly storeLevel: () => void;
   /** Called once, soon after a failure, when the pending operations have their outcomes. */
   readonly onFailed: (error: Error) => void;
 }
@@ -104,7 +103,6 @@ export class Shutdown {
     const endMs = clock.monotonicMs() + limits.damageStopMaxMs;
     while (this.#isReplacingDamage && clock.monotonicMs() < endMs) await delay(clock, 10);
     if (archive !== undefined) await archive.stopBases();
-    this.#parts.storeLevel();
     peers.stop();
     routing.stop();
     turns.end();

@@ -10,7 +10,6 @@ import { maxLevel } from "../base/feature-level.ts";
 import { limits } from "../base/limits.ts";
 import type { SharedLog } from "../log/shared-log.ts";
 import { type Growth, growthRanks } from "../machines/growth.ts";
-import { levelOfId } from "../machines/once/request-id.ts";
 import {
   type Operation,
   type AtomicOperations,
@@ -38,12 +37,13 @@ interface AdmissionParts {
   readonly isDamaged: boolean;
   readonly serves: () => boolean;
   readonly targetLevel: () => number;
+  readonly askForLevel: ((level: number) => ErrorOutcome | undefined) | undefined;
   /** Whether too many responses wait for values from disk. */
   readonly hasReadBacklog: () => boolean;
 }
 
 /** The questions that anyone may ask. Only the partition changes the answers. */
-export type AdmissionView = LocalLimits & Pick<Admission, "admit" | "admitsOwn" | "whyUnsupported">;
+export type AdmissionView = LocalLimits & Pick<Admission, "admit" | "admitsOwn">;
 
 export class Admission implements LocalLimits {
   readonly #parts: AdmissionParts;
@@ -150,10 +150,6 @@ export class Admission implements LocalLimits {
     }
     const refusal = this.whyRejected();
     if (refusal !== undefined) return refusal;
-    if (this.#stack.level.current < maxLevel) {
-      const unsupported = this.whyUnsupported(levelOfId(requestId));
-      if (unsupported !== undefined) return unsupported;
-    }
     const { idRoom } = this.#parts;
     if (requestId !== undefined && idRoom.isFull(requestId) && !this.#stack.once.knows(requestId))
       return idRoom.refusal();
@@ -167,7 +163,7 @@ export class Admission implements LocalLimits {
       this.#refusal === undefined ? growthRanks.data : this.#reserve.growthOfOperation(operation);
     return (
       this.admit(growth, requestId) ??
-      this.whyUnsupported(levelOfOperation(operation)) ??
+      this.#whyUnsupported(levelOfOperation(operation)) ??
       this.#disk?.refusalOf([operation], requestId)
     );
   }
@@ -176,7 +172,7 @@ export class Admission implements LocalLimits {
     if (this.#parts.isAbsent) return this.noReplica();
     return (
       this.admit(this.#reserve.growthOfEncoded(bytes, growth), requestIdIn(bytes)) ??
-      this.whyUnsupported(level) ??
+      this.#whyUnsupported(level) ??
       this.#disk?.refusalOfEncoded(bytes, requestIdIn(bytes))
     );
   }
@@ -189,7 +185,7 @@ export class Admission implements LocalLimits {
       this.admit(growth, requestId) ?? this.#disk?.refusalOf(group.operations(), requestId);
     if (this.#stack.level.current < maxLevel)
       for (const operation of group.operations())
-        refusal ??= this.whyUnsupported(levelOfOperation(operation));
+        refusal ??= this.#whyUnsupported(levelOfOperation(operation));
     return refusal;
   }
 
@@ -212,14 +208,12 @@ export class Admission implements LocalLimits {
     return this.#disk?.leasesLeft(queue) ?? Infinity;
   }
 
-  /** Rejects an operation above the applied feature level, as older versions may read the log. */
-  whyUnsupported(needed: number): ErrorOutcome | undefined {
-    const level = this.#stack.level.current;
-    if (needed <= level) return undefined;
-    // The upgrade is finished, and this replica is about to apply it.
-    if (needed <= this.#parts.targetLevel()) return this.#catchingUp();
-    const text = `the request needs feature level ${needed}, and the cluster is at level ${level}; upgrade all nodes, then run "truba upgrade finish"`;
-    return errorOutcome("NOTSUPPORTED", text);
+  /** Rejects an operation above the applied feature level, as the previous release may read the log. */
+  #whyUnsupported(needed: number): ErrorOutcome | undefined {
+    if (needed <= this.#stack.level.current) return undefined;
+    const refusal = needed > this.#parts.targetLevel() && this.#parts.askForLevel?.(needed);
+    // Unless it is refused, the level is being raised, and the request can soon be repeated.
+    return refusal || this.#catchingUp();
   }
 
   /** The replica's own reason to reject every operation, whatever the node allows. */

@@ -6,7 +6,6 @@
  * with the readers that apply it.
  */
 import { must } from "../base/assert.ts";
-import { supports } from "../base/feature-level.ts";
 import {
   type Operation,
   type OperationReader,
@@ -78,8 +77,7 @@ export class DiskAdmission {
     if (isAtEnd && refusedAtEnd.has(operation.code)) return true;
     if (operation.code === operationCodes.queuePop)
       return this.leasesLeft(nameText(readName(operation))) <= 0;
-    const hasBreakers = supports(this.#stack.level.current, "pressure");
-    return (refusesFailures || !hasBreakers) && isCostlyFailure(this.#stack, operation);
+    return refusesFailures && isCostlyFailure(this.#stack, operation);
   }
 }
 

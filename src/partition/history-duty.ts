@@ -2,7 +2,6 @@
  * A leader moves finished runs to disk, and drops their oldest histories when they exceed
  * `keepBytes` or the room that its node allows. One operation is in flight at a time.
  */
-import { supports } from "../base/feature-level.ts";
 import { limits } from "../base/limits.ts";
 import type { Clock } from "../base/time/clock.ts";
 import { type Operation, operationCodes } from "../machines/operation.ts";
@@ -50,9 +49,8 @@ export class HistoryDuty implements OutcomeSink {
 
   /** Called whenever the log is fully applied and proposing is allowed. */
   propose(): void {
-    const { stack, partition, historyLimits } = this.#parts;
+    const { partition, historyLimits } = this.#parts;
     if (this.#state !== "idle" || historyLimits === undefined) return;
-    if (!supports(stack.level.current, "keptHistories")) return;
     const operation = this.#trim(historyLimits) ?? this.#offload(historyLimits);
     if (operation === undefined) return;
     this.#state = "proposing";

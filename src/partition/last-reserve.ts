@@ -1,5 +1,4 @@
 /** Ranks a write for admission. Once results are refused, begun work ranks lower than its code. */
-import { supports } from "../base/feature-level.ts";
 import { type BegunWork, begunWorkOf } from "../machines/begun-work.ts";
 import { type Growth, growthOfAtomic, growthOfOperation, growthRanks } from "../machines/growth.ts";
 import {
@@ -61,11 +60,8 @@ export class LastReserve {
     return this.#shared?.maybeClaim({ partition: id, session: work.grows }) ?? true;
   }
 
-  /** Below feature level 4 nothing paces the deliveries, so no write may be an exception. */
   #isRefusedResult(growth: Growth): boolean {
-    const { stack, admission } = this.#partition;
-    if (growth !== growthRanks.finishing || growth <= (admission.refusal?.admits ?? growth))
-      return false;
-    return supports(stack.level.current, "pressure");
+    const { admission } = this.#partition;
+    return growth === growthRanks.finishing && growth > (admission.refusal?.admits ?? growth);
   }
 }

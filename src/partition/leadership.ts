@@ -3,7 +3,6 @@
  * expiring request ids, and declaring nodes dead. A new object is created for each term as leader,
  * and its pending work ends with that term.
  */
-import { supports } from "../base/feature-level.ts";
 import { limits } from "../base/limits.ts";
 import type { Moment } from "../machines/machine.ts";
 import { operationCodes } from "../machines/operation.ts";
@@ -95,14 +94,7 @@ export class Leadership implements OutcomeSink {
     if (silence === undefined) return [];
     return silence
       .tick(living, stack.holdingNodes())
-      .map((writer) =>
-        ended(
-          writer,
-          supports(stack.level.current, "expiringDeaths")
-            ? logClock.now() + silence.validMs
-            : undefined,
-        ),
-      );
+      .map((writer) => ended(writer, logClock.now() + silence.validMs));
   }
 
   /** Stops proposing, because this term of leadership is over. */

@@ -101,19 +101,17 @@ export function disconnected(owner: Owner): OwnOperation {
   };
 }
 
-/**
- * Like {@link disconnected}, for a clean close: the deliveries are not counted. Feature level 2.
- */
+/** Like {@link disconnected}, for a clean close: the deliveries are not counted. */
 export function closed(owner: Owner): OwnOperation {
   return { ...disconnected(owner), code: operationCodes.closed };
 }
 
-/** Reserves the work of a connection whose client will reconnect. Feature level 3. */
+/** Reserves the work of a connection whose client will reconnect. */
 export function reserved(owner: Owner): OwnOperation {
   return { ...disconnected(owner), code: operationCodes.reserved };
 }
 
-/** Releases all work of a node that stops cleanly, without counting deliveries. Feature level 2. */
+/** Releases all work of a node that stops cleanly, without counting deliveries. */
 export function stopped(node: number): OwnOperation {
   return { ...restarted(node, noIncarnation), code: operationCodes.stopped };
 }
@@ -132,7 +130,7 @@ export function restarted(node: number, incarnation: number): OwnOperation {
 
 /**
  * Declares a node dead, and releases its clients' tasks and sessions. Body: f64 node, f64 number of
- * its writer, f64 sequence of its last seen batch. From feature level 3 an f64 may follow: the log
+ * its writer, f64 sequence of its last seen batch. An f64 may follow: the log
  * time at which the declaration expires, unless that writer still exists.
  */
 export function ended({ node, number, sequence }: WriterProgress, untilMs?: number): OwnOperation {
@@ -150,7 +148,7 @@ export function ended({ node, number, sequence }: WriterProgress, untilMs?: numb
 
 /**
  * Ends the writer of a running node whose replica has moved away. The node's clients keep their
- * work. Feature level 2. Body: as in {@link ended}.
+ * work. Body: as in {@link ended}.
  */
 export function writerLeft(writer: WriterProgress): OwnOperation {
   return { code: operationCodes.writerLeft, encode: ended(writer).encode };

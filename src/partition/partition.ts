@@ -17,7 +17,7 @@
  */
 import { assert, must } from "../base/assert.ts";
 import type { Clock } from "../base/time/clock.ts";
-import { firstLevel, supports } from "../base/feature-level.ts";
+import { minLevel } from "../base/feature-level.ts";
 import { Histogram } from "../base/histogram.ts";
 import { limits } from "../base/limits.ts";
 import type { Logger } from "../base/logger.ts";
@@ -32,7 +32,7 @@ import {
   type OperationWriter,
   writeAtomic,
 } from "../machines/operation.ts";
-import { errorOf, errorOutcome } from "../machines/outcome.ts";
+import { type ErrorOutcome, errorOf, errorOutcome } from "../machines/outcome.ts";
 import type { KindSettings } from "../machines/sessions/kinds.ts";
 import { kindsOperation } from "../machines/sessions/session-operation.ts";
 import type { Owner } from "../machines/owner.ts";
@@ -109,8 +109,10 @@ export interface PartitionParts {
   readonly watch?: NodeWatch | undefined;
   /** The configured session kinds. If absent, the kinds in the state are kept. */
   readonly kinds?: readonly KindSettings[] | undefined;
-  /** The feature level that the partition should reach. If absent, its level is kept. */
+  /** The feature level that the partition should reach. Default: `minLevel`. */
   readonly targetLevel?: () => number;
+  /** Called for an operation above that level. Returns its refusal, unless the level will rise. */
+  readonly askForLevel?: (level: number) => ErrorOutcome | undefined;
   /** The flags of `machines/pressure.ts` that the memory of the replicas calls for. */
   readonly memoryPressure?: (partition: number) => number;
   /** If absent, finished runs stay in memory. */
@@ -249,6 +251,7 @@ export class Partition implements ProposalTarget {
       isDamaged: parts.isDamaged === true,
       serves: () => this.serves,
       targetLevel: () => this.#targetLevel,
+      askForLevel: parts.askForLevel,
       // Only a partition with held outcomes waits, because their release wakes it.
       hasReadBacklog: () => !this.#held.isEmpty && parts.values?.isBacklogged === true,
     });
@@ -380,7 +383,7 @@ export class Partition implements ProposalTarget {
    * Whether this replica accepts operations, or at least serves reads while writes are rejected.
    */
   get serves(): boolean {
-    if (this.#hasBegun) return true;
+    if (this.#hasBegun) return this.level >= minLevel;
     return (
       this.#leadership !== undefined && !this.#admission.admitsOwn && this.#newKinds === undefined
     );
@@ -604,11 +607,7 @@ export class Partition implements ProposalTarget {
     for (const operation of this.#levelChanges()) this.propose(operation);
     // Writers form the quorum in a digest dispute, so a former replica must not remain one.
     for (const writer of writers)
-      if (
-        supports(this.level, "spreadPlacement") &&
-        watch?.hasReplica?.(writer.node, this.id) === false
-      )
-        this.propose(writerLeft(writer));
+      if (watch?.hasReplica?.(writer.node, this.id) === false) this.propose(writerLeft(writer));
   }
 
   #failLeaderlessWrites(): void {
@@ -721,6 +720,8 @@ export class Partition implements ProposalTarget {
     assert(this.#lifecycle.isRunning, "a partition that has ended must not propose");
     this.#own.propose(this, this.#stack);
     this.#hasBegun ||= this.#own.begun;
+    // Only the initial operations may enter a log of an older level. One of them raises it.
+    if (this.level < minLevel) return;
     if (this.waiters.waits) this.waiters.serve();
     this.#leadership?.propose();
   }
@@ -781,12 +782,10 @@ export class Partition implements ProposalTarget {
   /** The threshold that the partition should have. */
   get #referenceMinBytes(): number {
     const { minBytes } = this.#stack.values;
-    return supports(this.#targetLevel, "valuesOnDisk")
-      ? (this.#parts.referenceMinBytes?.(minBytes) ?? minBytes)
-      : minBytes;
+    return this.#parts.referenceMinBytes?.(minBytes) ?? minBytes;
   }
 
   get #targetLevel(): number {
-    return this.#parts.targetLevel?.() ?? firstLevel;
+    return this.#parts.targetLevel?.() ?? minLevel;
   }
 }

@@ -2,7 +2,6 @@
  * A leader keeps the replicated pressure equal to what it knows of memory and disks. Flags are set
  * at once, but cleared only once a second, so that a node at a limit does not flood its log.
  */
-import { supports } from "../base/feature-level.ts";
 import { growthRanks } from "../machines/growth.ts";
 import { fullPressure, pressureFlags, pressureOperation } from "../machines/pressure.ts";
 import type { MachineStack } from "../machines/stack.ts";
@@ -48,7 +47,6 @@ export class PressureDuty implements OutcomeSink {
   #set(flags: number): void {
     const { stack, partition } = this.#parts;
     if (flags === stack.pressure.flags || this.#isProposing) return;
-    if (!supports(stack.level.current, "pressure")) return;
     this.#isProposing = true;
     partition.open().write(pressureOperation(flags), undefined);
     partition.enqueue(this, 0);

@@ -1,6 +1,5 @@
 /** Creates a `pg` client for one connection, with the current password. */
 import type { Client, ClientConfig } from "pg";
-import { isError } from "../base/realm.ts";
 import { type Clock, afterSilence } from "../base/time/clock.ts";
 import { TrubaError, errorText, systemErrorCode } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
@@ -71,7 +70,7 @@ export function hostOf({ host, port }: DriverClient): string {
 
 /** Omits `cause`, because the parser's error may contain the address and its password. */
 function invalidAddressError(error: unknown, url: string): TrubaError {
-  const isFile = isError(error) && "syscall" in error;
+  const isFile = Error.isError(error) && "syscall" in error;
   const files = url.match(/(?<=[?&])ssl(rootcert|cert|key)=[^&]*/g)?.join(", ");
   const hint = error instanceof URIError ? "; write % as %25" : "";
   const text = isFile

@@ -81,13 +81,16 @@ export class PostgresDatabase implements LogDatabase {
 
   open(
     founded: DatabaseCluster,
-    check: (found: DatabaseCluster | undefined) => void = () => {},
+    check: (found: DatabaseCluster | undefined, nodes: readonly NodeRow[]) => void = () => {},
   ): Promise<DatabaseCluster & { wallMs: number }> {
     const { schema } = this.#options;
     return this.#side.run(async (session) => {
       const primary = { session, facts: await readFacts(session, schema) };
       const found = await withPrivilegeErrors(primary, schema, () => this.#findCluster(primary));
-      check(found);
+      const nodes = `SELECT node, facts, abs(${wallMsSql} - beat) FROM ${this.#schema}.nodes`;
+      const rows =
+        found && (await withPrivilegeErrors(primary, schema, () => session.query(nodes)));
+      check(found, rows?.map(nodeRowOf) ?? []);
       await ensureSchema(primary, schema);
       const cluster =
         found ??
@@ -128,16 +131,17 @@ export class PostgresDatabase implements LogDatabase {
          ON CONFLICT (node) DO UPDATE SET beat = excluded.beat, facts = excluded.facts RETURNING beat),
        forgotten AS (
          DELETE FROM ${nodes} WHERE node IN (
-           SELECT node FROM ${nodes} WHERE node <> $1 AND abs((TABLE written) - beat) > $4
+           SELECT node FROM ${nodes} WHERE node <> $1 AND node >= 0 AND abs((TABLE written) - beat) > $4
            FOR UPDATE SKIP LOCKED))
        SELECT node, facts, abs((TABLE written) - beat) FROM ${nodes}`,
       [node, facts, this.#options.schema, limits.databaseNodeKeptMs],
     );
-    return rows.map(([id, text, age]) => ({
-      node: Number(id),
-      facts: text ?? "",
-      ageMs: Number(age),
-    }));
+    return rows.map(nodeRowOf);
+  }
+
+  async addNote(id: number, facts: string): Promise<void> {
+    const text = `INSERT INTO ${this.#schema}.nodes SELECT $1::bigint, 0, $2 FROM ${unsynced} ON CONFLICT DO NOTHING`;
+    await this.#queryOnAnyLane(text, [id, facts]);
   }
 
   async leave(node: number): Promise<void> {
@@ -272,4 +276,8 @@ export class PostgresDatabase implements LogDatabase {
       wallMs: Number(wallMs),
     };
   }
+}
+
+function nodeRowOf([id, facts, ageMs]: readonly (string | null | undefined)[]): NodeRow {
+  return { node: Number(id), facts: facts ?? "", ageMs: Number(ageMs) };
 }

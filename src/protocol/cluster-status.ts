@@ -50,7 +50,7 @@ export const member = {
   term: count("the highest term of its partitions", { example: 1 }),
   lag: count("committed entries that it has not applied"),
   version: text("Truba version; empty for an embedded database", { example: "0.9.0" }),
-  maxLevel: count("the highest feature level that it supports", { example: 5 }),
+  maxLevel: count("the highest feature level that it supports", { example: 6 }),
   id: count("the member's id; unlike its name, it is never reused", {
     example: 4_811_096_377_210_734,
   }),

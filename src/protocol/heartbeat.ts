@@ -1,5 +1,5 @@
 /** A node's responses about its cluster. They are served from memory and need no quorum. */
-import { type MemberStatus, listedNode } from "./cluster-status.ts";
+import { listedNode } from "./cluster-status.ts";
 import {
   type Field,
   type ValuesOf,
@@ -22,9 +22,6 @@ export interface ListedNode {
   readonly http?: string;
 }
 
-/** A member in the response to TRUBA.NODES or TRUBA.MEMBERS. */
-export type ClusterMemberStatus = MemberStatus;
-
 export const heartbeat = {
   cluster: text("name of the cluster", { example: "Truba" }),
   nodes: list(object(listedNode), "nodes that are up and not leaving, in join order"),
@@ -35,7 +32,7 @@ export const heartbeat = {
     example: "9f2c41d07be35a68c1d4e0f7a2b6c893",
   }),
   ready: flag("whether this node accepts writes"),
-  level: count("the feature level that this node has applied", { example: 5 }),
+  level: count("the feature level that this node has applied", { example: 6 }),
   schema: text(
     "with a log in PostgreSQL: the schema whose inbox accepts pushes with tx",
   ).optional(),

@@ -97,7 +97,7 @@ const localStatus = {
   node: member.name,
   version: text("version of Truba", { example: "0.9.0" }),
   condition: choice(["serving", "diskfull", "draining", "stopped"], "the node's operating state"),
-  level: count("the cluster's feature level", { example: 5 }),
+  level: count("the cluster's feature level", { example: 6 }),
   upgrade: text("when an unfinished upgrade will finish, or who holds it up").optional(),
   database: object(database).optional(),
   memoryLimit: object({

@@ -1,6 +1,5 @@
-/** The rules of a push that involve several fields or the feature level, but no state. */
+/** The rules of a push that involve several fields, but no state. */
 import { TrubaError } from "../base/errors.ts";
-import type { Feature } from "../base/feature-level.ts";
 import { limits } from "../base/limits.ts";
 import { type BackoffRange, backoffRange } from "../base/time/backoff-range.ts";
 import { durationText } from "../base/time/duration.ts";
@@ -125,11 +124,7 @@ export function backoffOfPush({ backoffMs, backoffMaxMs }: Profile): BackoffRang
   return backoffRange(Math.min(limits.backoffDefaultFirstMs, backoffMaxMs), backoffMaxMs);
 }
 
-/** Whether a key or dedup id needs the feature `longKeys`. */
+/** Whether a key or dedup id is stored in the long form. */
 export function isLongKey(key: string | undefined): boolean {
   return key !== undefined && !fitsBytes(key, limits.shortKeyMaxBytes);
-}
-
-export function featureOfKey(key: string): Feature {
-  return isLongKey(key) ? "longKeys" : "taskKeys";
 }

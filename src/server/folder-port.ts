@@ -5,6 +5,7 @@ import { NodeFileSystem } from "../base/files/node-file-system.ts";
 import { limits } from "../base/limits.ts";
 import type { SharedDirectory } from "../base/ownership/shared-directory.ts";
 import { SharedListener } from "../base/ownership/shared-listener.ts";
+import { isEarlierRelease } from "../base/version.ts";
 import { Node, type NodeOptions } from "../node/node.ts";
 import type { Ownership, PortsAnswer } from "../node/shared-folder.ts";
 import { ClientPort } from "./resp/client-port.ts";
@@ -14,6 +15,7 @@ import { commandTable } from "./resp/command-table.ts";
 import type { RespClient } from "./resp/resp-client.ts";
 import { embeddedContext } from "./embedded-context.ts";
 import { metricsText } from "./metrics/metrics-text.ts";
+import { refuseOldLibrary } from "./old-libraries.ts";
 import { Successors } from "./successors.ts";
 
 interface OwnerParts {
@@ -37,14 +39,16 @@ export async function ownFolder(parts: OwnerParts): Promise<Ownership> {
   const files = new NodeFileSystem(undefined, logger, { isShared: true });
   const node = await Node.open(
     { ...environment, files },
-    // It must not matter which process wins, and some may still run an older version.
-    { ...options, dataDirectory: directory.path, keepsLevel: true },
+    { ...options, dataDirectory: directory.path, isShared: true },
   );
   const facts = { partitions: node.identity.partitions, log: options.log?.database.name, settings };
   const successors = new Successors(environment.clock, { isTakeover: parts.isTakeover === true });
   const commands = new CommandIndex([
     ...commandTable(),
-    textCommand("TRUBA.OWNER", "Return the owner's settings.", async () => JSON.stringify(facts)),
+    textCommand("TRUBA.OWNER", "Return the owner's settings.", async (client) => {
+      refuseOldLibrary(client);
+      return JSON.stringify(facts);
+    }),
     textCommand("TRUBA.METRICS", "Return the metrics.", () => metricsText(node)),
     textCommand("TRUBA.WANTPORTS", "Ask for an owner that listens.", async (client) => {
       successors.add(client);
@@ -56,6 +60,10 @@ export async function ownFolder(parts: OwnerParts): Promise<Ownership> {
     }),
   ]);
   const context = embeddedContext({ node, logger });
+  // The library names its version before its process.
+  context.onProcess = (client) => {
+    if (isEarlierRelease(client.libraryVersion)) node.upgrade.addOldProcess(client);
+  };
   const port = new ClientPort(context, commands);
   const lock = must(files.lockOf(directory.path));
   await port.listen(new SharedListener(lock), directory.address).catch(async (error: unknown) => {

@@ -82,6 +82,8 @@ export class ServerContext {
   readonly chunkedReplies = new WeakMap<ListedClient, ChunkedReply>();
   /** Answers the requests of mounted consoles. Whoever creates the context sets it. */
   mounts: ConsoleService | undefined;
+  /** Set on the socket of a shared directory. Called when a client has named its process. */
+  onProcess: ((client: ListedClient & { readonly gone: AbortSignal }) => void) | undefined;
 
   constructor(parts: ServerContextParts) {
     this.node = parts.node;
@@ -131,6 +133,8 @@ export interface ListedClient {
   process: string;
   libraryName: string;
   libraryVersion: string;
+  /** See old-libraries.ts. */
+  hasAskedHeartbeat: boolean;
   lastCommand: string;
   /** Closes the connection. */
   destroy(): void;

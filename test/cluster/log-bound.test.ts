@@ -90,8 +90,8 @@ suite("the bound of the log", () => {
     await world.within(2_000, () => a.node.logWatch.pin === undefined);
   });
 
-  test("a directory that has grown shrinks after a restart, at level 2 as well", async () => {
-    const { world, a, b } = await threeNodes({ maxLevel: 2 });
+  test("a directory that has grown shrinks after a restart", async () => {
+    const { world, a, b } = await threeNodes();
     await world.time.drive(b.node.documents.patch("notes", patch));
     breakCheckpoints(b, /documents/);
     await fillSegments(a, 20);
@@ -99,7 +99,6 @@ suite("the bound of the log", () => {
     b.files.clearFaults();
     await b.restart("kill");
     await world.within(5_000, () => b.node.wal.diskBytes <= 5 * b.node.wal.segmentBytes);
-    assert.equal(b.node.cluster.level, 2);
   });
 });
 

@@ -155,17 +155,12 @@ suite("cluster: a wiped node", () => {
     await world.until(() => c.isReady);
   });
 
-  test("a wiped node cannot replace its member from another address or below feature level 2", async () => {
+  test("a wiped node cannot replace its member from another address", async () => {
     const { world, c, d } = await clusterOf(3);
     wipe(c);
     world.launch(3, [0], { name: "h2" });
     await world.until(() => !d.isRunning);
     assert.match(must(d.refusal), /member named h2 at h2:8765; to replace it, advertise that/);
-    const old = await clusterOf(3, { maxLevel: 1 }, false);
-    wipe(old.c);
-    old.c.start();
-    await old.world.until(() => !old.c.isRunning);
-    assert.match(must(old.c.refusal), /needs feature level 2/);
   });
 
   test("wiped nodes without a majority wait, suggest truba recover, and join the recovered node", async () => {
@@ -303,7 +298,7 @@ suite("cluster: rosters and addresses", () => {
     const { world, a, b } = await clusterOf(3);
     const { clusterId: cluster, membership } = must(a.node).identity;
     const { roster } = must(membership);
-    const caller = { purpose: "link", version: "1", maxLevel: 5, from: 9, run: 9, to: 0 };
+    const caller = { purpose: "link", version: "1", maxLevel: 6, from: 9, run: 9, to: 0 };
     const network = world.network.host("peer");
     const hello = { ...caller, cluster, roster: 0, secret: "" };
     const { link } = await world.result(dial({ network, clock: world.time }, b.address, hello));

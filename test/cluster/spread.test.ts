@@ -160,12 +160,6 @@ suite("cluster: choosing the placement", () => {
     await world.until(() => other.refusal !== undefined);
     assert.match(must(other.refusal), /placement is full/);
   });
-
-  test("spread placement requires feature level 2", async () => {
-    const world = await clusterOf(2, { placement: undefined, maxLevel: 1 });
-    const asked = must(world.host(1).node).cluster.setPlacement("spread");
-    await assert.rejects(world.result(asked), { code: "NOTSUPPORTED", message: /upgrade finish/ });
-  });
 });
 
 suite("cluster: spread placement", () => {

@@ -24,7 +24,7 @@ function blockLog({ c }: Scene): void {
 }
 
 suite("P7: a member that is too full to catch up", () => {
-  for (const way of ["running", "restarted", "spread", "blocked", "at level 3"])
+  for (const way of ["running", "restarted", "spread", "blocked"])
     test(`replaces its replicas once the live data fits (${way})`, () =>
       withCluster(
         async (scene) => {
@@ -41,7 +41,6 @@ suite("P7: a member that is too full to catch up", () => {
         },
         {
           placement: way === "spread" ? way : undefined,
-          maxLevel: way === "at level 3" ? 3 : undefined,
         },
       ));
 

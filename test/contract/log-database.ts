@@ -6,6 +6,7 @@ import { must } from "../../src/base/assert.ts";
 import { silentLogger } from "../../src/base/logger.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { SystemClock } from "../../src/base/time/system-clock.ts";
+import { limits } from "../../src/base/limits.ts";
 import type { Exchange, LogRequest, LogDatabase } from "../../src/log/database/log-database.ts";
 import type { StoredCheckpoint } from "../../src/log/database/stored-checkpoints.ts";
 import { DatabaseLogs } from "../../src/log/database/database-logs.ts";
@@ -232,6 +233,16 @@ export function logDatabaseContract(name: string, make: MakeDatabase): void {
         assert.equal(await values.compact({ ...point, ...fault }, all), undefined);
       assert.equal(await values.compact(point, { ...all, after: 1, upTo: 2 }), 2);
       assert.equal(await values.keptBytes(0), (3 / 4) * bytes);
+    });
+
+    test("a note is written once, looks long dead, and outlasts heartbeats", async (t) => {
+      const database = await opened(t);
+      await database.addNote(-6, "first");
+      await database.addNote(-6, "second");
+      await database.beat(1, "node");
+      const note = (await database.beat(1, "node")).find(({ node }) => node === -6);
+      assert.equal(note?.facts, "first");
+      assert.ok(note.ageMs > limits.databaseNodeKeptMs);
     });
 
     test("beat returns the node rows from before its update, and a closed database rejects calls", async (t) => {

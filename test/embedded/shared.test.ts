@@ -4,22 +4,21 @@
  */
 import assert from "node:assert/strict";
 import * as fs from "node:fs";
-import { dirname, join } from "node:path";
+import { createConnection } from "node:net";
+import { join } from "node:path";
 import { suite, test, type TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { brotliDecompressSync } from "node:zlib";
 import { withLimits } from "../../simulator/cluster/small-limits.ts";
-import { maxLevel } from "../../src/base/feature-level.ts";
+import { maxLevel, minLevel } from "../../src/base/feature-level.ts";
 import { limits } from "../../src/base/limits.ts";
 import { silentLogger } from "../../src/base/logger.ts";
 import { SharedListener } from "../../src/base/ownership/shared-listener.ts";
 import { connect, type EmbeddedTruba, open, type OpenOptions, session } from "../../src/index.ts";
 import { Node } from "../../src/node/node.ts";
-import { Gate, pluck, refusal, until } from "../support/checks.ts";
+import { Gate, eventually, pluck, refusal, until } from "../support/checks.ts";
 import { noTasks } from "../client/ways.ts";
 import { freePort, TemporaryDirectory } from "../support/resources.ts";
-
-// @inputs test/stored/
+import { unpackSample } from "../support/stored/sample-folder.ts";
 
 class Folder extends TemporaryDirectory {
   readonly warnings: string[] = [];
@@ -32,6 +31,24 @@ class Folder extends TemporaryDirectory {
 
 async function levelOf(db: EmbeddedTruba): Promise<number> {
   return Number(/^truba_feature_level (\d+)/m.exec(await db.metrics())?.[1]);
+}
+
+function storedFolder(release: string): Folder {
+  const folder = new Folder();
+  unpackSample(release, folder.path);
+  return folder;
+}
+
+/** Sends HELLO and then the commands, as the handshake of an earlier release does. */
+function greet({ path }: Folder, ...commands: string[]) {
+  const socket = createConnection(join(path, "truba.sock"));
+  let replies = "";
+  socket.on("data", (bytes) => (replies += String(bytes)));
+  for (const words of ["HELLO 3", ...commands].map((command) => command.split(" ")))
+    socket.write(
+      `*${words.length}\r\n${words.map((each) => `$${each.length}\r\n${each}\r\n`).join("")}`,
+    );
+  return { socket, replies: () => replies };
 }
 
 suite("a shared directory", () => {
@@ -139,36 +156,36 @@ suite("a shared directory", () => {
     }
   });
 
-  for (const [release, level] of [
-    ["0.4.0", 1],
-    ["0.5.0", 2],
-    ["0.6.0", 3],
-    ["0.7.0", 4],
-  ] as const)
-    test(`data of ${release} keeps its feature level until finishUpgrade`, async () => {
-      using folder = new Folder();
-      const sample = join(import.meta.dirname, "..", "stored", release);
-      for (const name of fs.readdirSync(sample, { recursive: true, encoding: "utf8" })) {
-        if (!name.endsWith(".br")) continue;
-        const file = join(folder.path, name.slice(0, -3));
-        fs.mkdirSync(dirname(file), { recursive: true });
-        fs.writeFileSync(file, brotliDecompressSync(fs.readFileSync(join(sample, name))));
-      }
-      const owner = await folder.open({ sessions: [session("errand")] });
-      await using other = await folder.open();
-      assert.equal(await levelOf(other), level);
-      assert.match(folder.warnings.join(), /call db\.finishUpgrade\(\)/);
-      const read = (name: string): string => {
-        const path = join(folder.path, name);
-        return fs.existsSync(path) ? fs.readFileSync(path, "utf8") : "";
-      };
-      const files = level < 4 ? /^\{"pid".*\n\{"format":1/ : /^\{"format":3/;
-      assert.match(read("owner.json") + read("node.json"), files);
-      assert.deepEqual(await other.finishUpgrade(), { level: maxLevel });
-      assert.match(read("owner.json") + read("node.json"), /^\{"format":3/);
-      await owner.close();
-      assert.equal(await levelOf(other), maxLevel);
+  for (const release of ["0.4.0", "0.5.0", "0.6.0", "0.7.0"])
+    test(`data of ${release} is raised to the previous level, and locks old versions out`, async () => {
+      using folder = storedFolder(release);
+      await using owner = await folder.open({ sessions: [session("errand")] });
+      assert.equal(await levelOf(owner), minLevel);
+      assert.match(fs.readFileSync(join(folder.path, "node.json"), "utf8"), /^\{"format":3/);
+      assert.doesNotMatch(folder.warnings.join(), /upgrade|level/i);
     });
+
+  test("a process of the previous release holds up the upgrade, which then finishes by itself", () =>
+    withLimits({ upgradeWaitMs: 1_500, sharedReconnectMaxMs: 0 }, async () => {
+      using folder = storedFolder("0.8.0");
+      await using owner = await folder.open();
+      const old = greet(folder, "CLIENT SETINFO PROCESS 7@web", "TRUBA.OWNER");
+      await until(() => old.replies().includes("partitions"));
+      await using other = await folder.open();
+      const message = /^process 7@web runs an older version: upgrade or stop it$/;
+      await assert.rejects(other.finishUpgrade(), { code: "BADCHANGE", message });
+      old.socket.destroy();
+      await eventually(async () => (await levelOf(owner)) === maxLevel);
+    }));
+
+  test("a library older than the previous release is refused, with the remedy", async () => {
+    using folder = new Folder();
+    await using _ = await folder.open();
+    const old = greet(folder, "HEARTBEAT", "TRUBA.OWNER", "QUEUE.SUBSCRIBE default CREDIT 1");
+    const refusals = () =>
+      old.replies().match(/-NOTSUPPORTED .* 0.8.0 or newer; run "npm install/g);
+    await until(() => refusals()?.length === 2).finally(() => old.socket.destroy());
+  });
 
   test("a handle that is not the owner makes a backup, and listens once it is", async () => {
     using folder = new Folder();

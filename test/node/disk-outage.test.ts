@@ -14,11 +14,11 @@ import { enough, none } from "./disk-space.ts";
 
 const segmentBytes = 131_072;
 
-/** A disk of so many segments, with the default reserve. Level 3 has no circuit breakers. */
-async function openWorld(segments: number, maxLevel = 3): Promise<ValueWorld> {
+/** A disk of so many segments, with the default reserve. */
+async function openWorld(segments: number): Promise<ValueWorld> {
   const world = new ValueWorld();
   world.files.capacityBytes = segments * segmentBytes;
-  await world.start({ walSegmentBytes: segmentBytes, maxLevel, values: undefined });
+  await world.start({ walSegmentBytes: segmentBytes, values: undefined });
   for (const name of ["q", "other"]) await world.call("queue.create", { queue: name });
   return world;
 }
@@ -81,14 +81,14 @@ async function leave(world: ValueWorld, bytes: number): Promise<void> {
 }
 
 suite("an outage on a full disk (P8)", () => {
-  for (const [segments, bytes, level] of [
-    [4, 1_000, 3],
-    [12, 1_000, 4],
-    [8, 200, 3],
+  for (const [segments, bytes] of [
+    [4, 1_000],
+    [12, 1_000],
+    [8, 200],
   ] as const) {
-    const setup = `${segments} segments, tasks of ${bytes} bytes, level ${level}`;
+    const setup = `${segments} segments, tasks of ${bytes} bytes`;
     test(`a purge frees the disk after a crash at its fullest (${setup})`, async () => {
-      const world = await openWorld(segments, level);
+      const world = await openWorld(segments);
       await fill(world, bytes);
       await failAll(world);
       await world.restart();
@@ -97,7 +97,7 @@ suite("an outage on a full disk (P8)", () => {
     });
 
     test(`a worker with results drains the backlog afterwards (${setup})`, async () => {
-      const world = await openWorld(segments, level);
+      const world = await openWorld(segments);
       await fill(world, bytes);
       await failAll(world);
       await world.restart();
@@ -223,8 +223,8 @@ suite("an outage on a full disk (P8)", () => {
       assert.deepEqual([runs, (await world.clock.drive(jobs.count())).dead], [1, 1]);
     });
 
-  test("at level 4 a nack is left to the breaker while half of the reserve is free", async () => {
-    const world = await openWorld(8, 4);
+  test("a nack is left to the breaker while half of the reserve is free", async () => {
+    const world = await openWorld(8);
     await world.push([1]);
     await leave(world, 25_000);
     assert.ok(world.node.partitions[0]?.admission.refusal?.disk);

@@ -109,12 +109,4 @@ suite("the pressure of a partition", () => {
     small.kill();
     await world.within(10_000, () => a.partition().stack.pressure.flags === 0);
   });
-
-  test("a full node at level 3 writes none", async () => {
-    await using world = await RequestsWorld.open({ memory, maxLevel: 3 });
-    await fill((round) => world.call("record.set", { key: `${round}`, value: large }));
-    await world.clock.advance(2_000);
-    for (const { level, stack } of world.node.replicas)
-      assert.deepEqual([level, stack.pressure.flags], [3, 0]);
-  });
 });

@@ -156,11 +156,11 @@ suite("P8: compaction of value files", () => {
   });
 
   test("rows from before the threshold stay in memory", async () => {
-    const world = await ValueWorld.open({ values: undefined, maxLevel: 2 });
+    const world = await ValueWorld.open({ values: { minBytes: Infinity } });
     await world.set([1]);
     await world.turnOver();
     assert.deepEqual(world.paths(/catalog|\.val$/), []);
-    await world.restart({ maxLevel: 3 });
+    await world.restart({ values: undefined });
     await world.set([2]);
     assert.deepEqual([await world.damagedOf([1, 2]), world.status.liveBytes], [[], 1_000]);
   });

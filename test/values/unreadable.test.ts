@@ -110,8 +110,8 @@ suite("P7: an unreadable value", () => {
     assert.deepEqual([(await get(world, 5)).value, countsOf(world)], [null, [0, 0]]);
   });
 
-  test("returns its task uncounted, at level 3 too", async () => {
-    const world = await ValueWorld.open({ maxLevel: 3 });
+  test("returns its task uncounted", async () => {
+    const world = await ValueWorld.open();
     await world.call("queue.alter", { queue: "q", maxDeliveries: 1, leaseMs: 3_600_000 });
     await world.push([1, 2, 3]);
     await world.turnOver();

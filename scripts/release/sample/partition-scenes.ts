@@ -158,7 +158,6 @@ export const partitionScenes: Readonly<Record<string, Scene>> = {
     log.apply(writerLeft(log.register(7)));
   },
   "reserved work"(log) {
-    log.needLevel(3);
     const { owner, leases, session } = hold(log, 2, -1);
     log.apply(reserved(owner));
     log.owner = { ...owner, connection: -2 };
@@ -171,7 +170,6 @@ export const partitionScenes: Readonly<Record<string, Scene>> = {
     log.apply(closed(must(orderly)));
   },
   "work that runs alone"(log) {
-    log.needLevel(4);
     const { owner, session } = hold(log, 2);
     const take = () => {
       log.apply(disconnected(owner));
@@ -186,8 +184,7 @@ export const partitionScenes: Readonly<Record<string, Scene>> = {
     log.call("session.touch", { ...session, epoch, begin: true });
     log.apply(disconnected(owner));
   },
-  "a second loss, which is forgiven from level 5 on"(log) {
-    log.needLevel(4);
+  "a second loss, which is forgiven"(log) {
     const { owner } = log;
     log.call("queue.alter", { queue, maxDeliveries: 2 });
     log.call("session.createkind", { kind: "twice", maxRepeats: 1 });
@@ -199,13 +196,12 @@ export const partitionScenes: Readonly<Record<string, Scene>> = {
       const popped = log.apply(popOperation({ queue, isolates: true }, owner));
       const taken = log.apply(takeOperation({ kinds: ["twice"] }, { owner, isolates: true }));
       assert.ok(popped.kind === "tasks" && taken.kind === "sessions");
-      const alone = isFirstRepeat && log.level >= 5 ? undefined : true;
+      const alone = isFirstRepeat ? undefined : true;
       for (const work of [must(popped.tasks[0]), must(taken.sessions[0])])
         assert.deepEqual([work.provisional, work.alone], [true, alone]);
     }
   },
   "a lease that outlasts its owner"(log) {
-    log.needLevel(4);
     const { owner } = hold(log, 2);
     log.apply(closed(owner));
     log.apply(popOperation({ queue, outlastsOwner: true }, owner));
@@ -213,7 +209,6 @@ export const partitionScenes: Readonly<Record<string, Scene>> = {
     assert.equal(log.stack.queues.leasedCount(queue), 1);
   },
   "a declaration of death that expires"(log) {
-    log.needLevel(3);
     const gateway = { node: 2, number: 0, sequence: 0 };
     for (const node of [2, 3]) hold(log, node);
     // The next entry has the time `nowMs + 1`.
@@ -273,7 +268,6 @@ export const partitionScenes: Readonly<Record<string, Scene>> = {
     fire(log, { schedule: "kept", queue, cron: "@hourly", ...keptProfile });
   },
   "immediate firings"(log) {
-    log.needLevel(4);
     const name = { schedule: "s", queue };
     const timing = { cron: "0 2,14 * * *", fixedTimes: true, immediately: true };
     for (const change of [{}, {}, { maxLosses: 3 }, { restart: true }])
@@ -291,7 +285,6 @@ export const partitionScenes: Readonly<Record<string, Scene>> = {
     );
   },
   overlaps(log) {
-    log.needLevel(4);
     log.call("workflow.define", { workflow: "w" });
     for (const target of [{ queue }, { kind: "job" }, { workflow: "w" }]) {
       const name = { schedule: "s", ...target };

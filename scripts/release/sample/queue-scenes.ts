@@ -142,7 +142,6 @@ export const queueScenes: Readonly<Record<string, Scene>> = {
     log.refuse("LEASELOST", "queue.ack", { queue, leases: [first] });
     log.call("queue.nack", { ...pop(log), delayMs: 500, reason: "busy" });
     log.pass(500);
-    log.needLevel(2);
     for (let round = 0; round < 3; round++) {
       log.apply(popOperation({ queue, count: 2 }, log.owner, 1));
       log.apply(disconnected(log.owner));
@@ -150,12 +149,10 @@ export const queueScenes: Readonly<Record<string, Scene>> = {
     log.call("queue.nack", { ...pop(log), reason: "thrown", stack: "at a:1" });
   },
   "a named worker holds a task"(log) {
-    log.needLevel(4);
     push(log);
     log.apply(popOperation({ queue, worker: Buffer.from("mailer") }, log.owner));
   },
   "a purge drops a prefetched task"(log) {
-    log.needLevel(4);
     for (let count = 0; count < 3; count++) push(log);
     const held = pop(log);
     log.apply(popOperation({ queue, count: 2 }, log.owner, 0, 1_000_000));
@@ -201,7 +198,6 @@ export const queueScenes: Readonly<Record<string, Scene>> = {
     log.once(log.operation("queue.revive", { queue, key: "k" }));
   },
   "dedup rules"(log) {
-    log.needLevel(4);
     for (const rule of [{ dedupUntilEnd: true }, { dedupForMs: hourMs, dedupExtend: true }]) {
       for (const delayMs of [900, 0, 0])
         push(log, { dedup: "d", ...rule, dedupReplace: true, delayMs });
@@ -212,7 +208,6 @@ export const queueScenes: Readonly<Record<string, Scene>> = {
     }
   },
   "changes that depend on a state"(log) {
-    log.needLevel(4);
     const keeping = { queue, keepDeliveries: true };
     log.call("queue.revive", { ...keeping, task: pushDead(log) });
     log.once(reviveFoundOperation({ ...keeping, match: "broken" }, [pushDead(log)], undefined));
@@ -224,7 +219,6 @@ export const queueScenes: Readonly<Record<string, Scene>> = {
       log.call("queue.cancel", { queue, key: "k", state });
   },
   "failures near a limit"(log) {
-    log.needLevel(4);
     log.apply(pressureOperation(fullPressure));
     const payloads = Array.from({ length: limits.failureCredit + 2 }, () => small);
     log.call("queue.pushmany", { queue, payloads });
@@ -236,7 +230,6 @@ export const queueScenes: Readonly<Record<string, Scene>> = {
     log.apply(pressureOperation(0));
   },
   "losses, hooks and limits of dead tasks"(log) {
-    log.needLevel(4);
     const policies = { maxLosses: 1, keepDeadMs: hourMs, keepDeadCount: 1, onDead: false };
     log.call("queue.create", { queue: "limited", ...policies });
     const moving = { keepDeadMs: null, keepDeadCount: null, deadLetter: `{${queue}}.dead` };
@@ -258,7 +251,6 @@ export const queueScenes: Readonly<Record<string, Scene>> = {
     }
   },
   "bundled events, and the removal of what is kept"(log) {
-    log.needLevel(4);
     log.call("queue.alter", { queue, keepMs: hourMs, keepValues: true });
     const payloads = Array.from({ length: 2 * limits.bundleEventsCount }, () => small);
     for (const verb of ["queue.purge", "queue.delete"] as const) {
@@ -272,7 +264,6 @@ export const queueScenes: Readonly<Record<string, Scene>> = {
     log.pass(1);
   },
   "a limit on events"(log) {
-    log.needLevel(4);
     log.call("queue.create", { queue: "brief", maxEvents: 100 });
     log.call("queue.alter", { queue, keepMs: hourMs, keepValues: true, maxEvents: 2 });
     for (const rule of [{}, { keepDone: true }, { keepDone: false }, { keepDoneCount: 1 }]) {
@@ -287,14 +278,12 @@ export const queueScenes: Readonly<Record<string, Scene>> = {
     log.call("queue.alter", { queue, maxEvents: null });
   },
   "bundles with expiries and trace contexts"(log) {
-    log.needLevel(3);
     const payloads = Array.from({ length: 1_100 }, () => large);
     for (const options of [{}, {}, {}, {}, { traceparent, expiryMs: 900 }, { expiryMs: hourMs }])
       log.apply(log.operation("queue.pushmany", { queue, payloads, ...options }));
     log.pass(1_000);
   },
   "names, overrides and long keys"(log) {
-    log.needLevel(4);
     log.call("queue.alter", { queue, keepMs: hourMs, deadLetter: `{${queue}}.dead` });
     const profile = { name: "mail", maxDeliveries: 3, backoffMs: 500, backoffMaxMs: 900 };
     const key = "k".repeat(limits.taskKeyMaxBytes);
@@ -312,13 +301,11 @@ export const queueScenes: Readonly<Record<string, Scene>> = {
     log.call("queue.purge", { queue });
   },
   "a batch of pushes, some of them refused"(log) {
-    log.needLevel(4);
     log.call("queue.pushbatch", { queue, payloads: [small, large] });
     log.call("queue.alter", { queue, maxSize: 3, maxPayloadBytes: small.length });
     log.call("queue.pushbatch", { queue, payloads: [large, small, small] });
   },
   "a batch of pushes with options"(log) {
-    log.needLevel(4);
     log.call("queue.alter", { queue, implementation: "priority" });
     const profile = { name: "mail", maxDeliveries: 3, backoffMs: 500, backoffMaxMs: 900 };
     for (const options of [
@@ -330,12 +317,10 @@ export const queueScenes: Readonly<Record<string, Scene>> = {
     log.call("queue.ack", pop(log, { count: 9 }));
   },
   "a result for each task"(log) {
-    log.needLevel(4);
     log.call("queue.pushmany", { queue, payloads: [small, small] });
     log.call("queue.ackmany", { ...pop(log, { count: 2 }), results: [small, large] });
   },
   "metadata and keep rules"(log) {
-    log.needLevel(4);
     log.call("queue.alter", { queue, keepMs: hourMs, maxDeliveries: 1, onDead: true });
     for (const state of ["done", "dead"] as const) {
       const end = () =>
@@ -361,7 +346,6 @@ export const queueScenes: Readonly<Record<string, Scene>> = {
     }
   },
   "a purge, and then the loss of a holder"(log) {
-    log.needLevel(4);
     log.call("queue.alter", { queue, keepMs: hourMs });
     const ends = [disconnected, closed].map((end) => () => log.apply(end(log.owner)));
     for (const end of [...ends, () => log.pass(60_000)]) {
@@ -369,11 +353,10 @@ export const queueScenes: Readonly<Record<string, Scene>> = {
       pop(log);
       log.call("queue.purge", { queue });
       end();
-      expectCounts(log, { waiting: log.level >= 5 ? 0 : 1, leased: 0 });
+      expectCounts(log, { waiting: 0, leased: 0 });
     }
   },
   "all retries at once"(log) {
-    log.needLevel(5);
     const tasks = [{}, { group: "g" }, {}, {}].map((options) => push(log, options));
     log.call("queue.nack", { ...pop(log, { count: 9 }), delayMs: hourMs });
     push(log, { delayMs: hourMs });
@@ -384,7 +367,6 @@ export const queueScenes: Readonly<Record<string, Scene>> = {
     log.refuse("NOQUEUE", "queue.retry", { queue: "missing" });
   },
   "updates of leased tasks"(log) {
-    log.needLevel(5);
     log.call("queue.alter", { queue, maxPayloadBytes: large.length, deadLetter: "{q}.dead" });
     const options = { name: "mail", key: "k", group: "g", traceparent, ...keptProfile };
     for (const each of [{}, options]) {
@@ -408,7 +390,6 @@ export const queueScenes: Readonly<Record<string, Scene>> = {
     pop(log, { count: 9 });
   },
   "a batch of pushes to several groups"(log) {
-    log.needLevel(5);
     log.call("queue.alter", { queue, maxSize: 3, maxPayloadBytes: small.length });
     const payloads = [small, large, small, small, small];
     log.call("queue.pushbatch", { queue, payloads, groups: "a\nskipped\né\na\nrefused" });
@@ -440,7 +421,6 @@ export const queueScenes: Readonly<Record<string, Scene>> = {
     log.call("queue.delete", { queue: "fair" });
   },
   "a busy queue gains and loses its group concurrency"(log) {
-    log.needLevel(5);
     for (const group of "aaaaabbbc") push(log, { group });
     log.call("queue.ack", pop(log));
     log.call("queue.nack", { ...pop(log), delayMs: hourMs });
@@ -458,8 +438,7 @@ export const queueScenes: Readonly<Record<string, Scene>> = {
     expectCounts(log, { waiting: 0, delayed: 1, leased: 1 });
     log.call("queue.purge", { queue });
   },
-  "a task's own keep time, which removes it from level 5 on"(log) {
-    log.needLevel(4);
+  "a task's own keep time, which removes it"(log) {
     log.call("queue.alter", { queue, maxDeliveries: 1, onDead: true });
     const timed = { keepDoneForMs: 5_000, keepDeadForMs: 5_000 };
     const counted = { keepDoneCount: 1, keepDeadCount: 1 };
@@ -477,13 +456,12 @@ export const queueScenes: Readonly<Record<string, Scene>> = {
       log.pass(1_000);
       log.pass(6_000);
     }
-    if (log.level >= 5) expectCounts(log, { done: 1, dead: 1 });
+    expectCounts(log, { done: 1, dead: 1 });
     for (const verb of ["queue.ack", "queue.nack"] as const) end(verb, timed);
     log.nowMs += 6_000;
     log.call("queue.delete", { queue });
   },
   bundles(log) {
-    log.needLevel(3);
     const payloads = Array.from({ length: 1_000 }, () => large);
     for (let count = 0; count <= limits.bundleAfterTasks; count += payloads.length)
       log.apply(log.operation("queue.pushmany", { queue, payloads }));

@@ -76,7 +76,6 @@ export const runScenes: Readonly<Record<string, Scene>> = {
     take(log, "r");
   },
   "a long history that is taken by its tail"(log) {
-    log.needLevel(4);
     const records = Array.from({ length: 40 }, (_, at) => event("step", `pay ${at}`));
     log.call("workflow.turn", { ...begin(log, "r"), records, next: "release" });
     log.call("workflow.turn", {
@@ -85,7 +84,6 @@ export const runScenes: Readonly<Record<string, Scene>> = {
     });
   },
   "failed runs that expire"(log) {
-    log.needLevel(4);
     for (const id of ["spared", "by count", "by age"])
       log.call("workflow.turn", { ...begin(log, id), ...failed });
     log.call("workflow.signal", { ...named("spared"), name: "go" });
@@ -99,7 +97,6 @@ export const runScenes: Readonly<Record<string, Scene>> = {
     log.pass(hourMs);
   },
   "a restart in parts"(log) {
-    log.needLevel(4);
     const held = begin(log, "r");
     const { session, epoch } = held;
     log.refuse("BADVALUE", "workflow.carry", { session, epoch, index: 1, data: large });
@@ -109,7 +106,6 @@ export const runScenes: Readonly<Record<string, Scene>> = {
     take(log, "r", takenKind(workflow, 1, true));
   },
   "finished runs on disk"(log) {
-    log.needLevel(4);
     const { histories } = log.stack.workflows;
     const records = [event("step", "a", { value: String(large) }), event("step", "b")];
     const output = JSON.stringify([0, ["value", "step 1 a", 1, "word"]]);
@@ -124,7 +120,6 @@ export const runScenes: Readonly<Record<string, Scene>> = {
     log.apply(must(histories.trimOperation(histories.bytes, Infinity)));
   },
   "runs near a limit"(log) {
-    log.needLevel(4);
     const thrown = { name: "Error", message: "order 12345", stack: "Error\n    at pay (a.js:1:1)" };
     const records = [event("step", "a", { event: "attempt", error: thrown })];
     log.call("workflow.turn", { ...begin(log, "whole"), records, next: "waiting" });
@@ -162,7 +157,6 @@ export const runScenes: Readonly<Record<string, Scene>> = {
     log.refuse("RUNSTATE", "workflow.retry", run);
     const data = '{"name":"Error","message":"bug","needsNewCode":true}';
     log.call("workflow.turn", { ...begin(log, "bug"), ...failed, data });
-    log.needLevel(3);
     log.refuse("RUNSTATE", "workflow.retry", named("bug"));
     log.call("workflow.retry", { ...named("bug"), force: true });
     const waiting = take(log, "bug");
@@ -172,7 +166,6 @@ export const runScenes: Readonly<Record<string, Scene>> = {
     take(log, "bug");
   },
   "graces, and a signal after a cancel"(log) {
-    if (log.level < 4) return;
     const run = named("r");
     const held = begin(log, "r", { timeoutMs: 1_000 });
     const signal = { ...run, name: "go", start: json };
@@ -194,7 +187,7 @@ export const runScenes: Readonly<Record<string, Scene>> = {
     const data = JSON.stringify({ name: "Error", message: "no", child: named("{p}failed") });
     log.call("workflow.turn", { ...held, seen: 2, used: "[0,1]", ...failed, data });
     log.call("workflow.retry", named("p"));
-    const handled = log.level >= 3 && { handled: JSON.stringify([named("{p}handled")]) };
+    const handled = { handled: JSON.stringify([named("{p}handled")]) };
     const retried = take(log, "p");
     log.call("workflow.turn", { ...child("handled"), ...failed });
     log.call("workflow.turn", { ...retried, seen: retried.seen + 1, ...handled, next: "done" });
@@ -232,8 +225,6 @@ export const runScenes: Readonly<Record<string, Scene>> = {
     for (const id of ["{g}2", "{g}3"]) log.call("workflow.start", { ...named(id), group: "g" });
     exhaust(first);
     log.call("workflow.retry", named("{g}1"));
-    // Below that level the turn has passed on.
-    log.needLevel(5);
     exhaust(take(log, "{g}1"));
     log.call("workflow.cancel", named("{g}1"));
     log.call("workflow.turn", { ...take(log, "{g}1"), next: "cancelled" });
@@ -273,7 +264,6 @@ export const runScenes: Readonly<Record<string, Scene>> = {
     log.call("workflow.signal", { ...named("r"), name: "go", start: "null" });
   },
   questions(log) {
-    log.needLevel(4);
     const held = begin(log, "r");
     const ask = (question: string, options = {}) =>
       log.once(log.operation("workflow.ask", { ...named("r"), name: "add", question, ...options }));
@@ -306,7 +296,6 @@ export const runScenes: Readonly<Record<string, Scene>> = {
     log.call("workflow.remove", named("r"));
   },
   "exact retries"(log) {
-    log.needLevel(4);
     const held = begin(log, "r");
     const child = named("{r}child");
     const retry = (options = {}) =>
@@ -329,12 +318,11 @@ export const runScenes: Readonly<Record<string, Scene>> = {
     retry();
     log.call("workflow.turn", { ...again(), records: [begun], ...failed });
     retry({ from: "c" });
-    if (log.level >= 5) log.once(log.operation("workflow.retry", child));
+    log.once(log.operation("workflow.retry", child));
     log.call("workflow.start", { ...child, parent: held.session, input: "1" });
     log.call("workflow.turn", { ...again(child.id), next: "cancelled" });
   },
   "a retry of one item of a map"(log) {
-    log.needLevel(4);
     const items = [
       '[0,5,0,"/a",0,-1]',
       `[1,4,2,"/s",0,0,0,"",{"error":${error}}]`,
@@ -355,7 +343,6 @@ export const runScenes: Readonly<Record<string, Scene>> = {
     log.call("workflow.turn", { ...take(log, "r", takenKind(workflow, 1, true)), next: "restart" });
   },
   "stopped tasks of runs"(log) {
-    log.needLevel(4);
     const { session } = begin(log, "r");
     const address = (call: string) => ({ queue: "q", session, restarts: 0, call });
     const stopped = (call: string) => {

@@ -2,7 +2,6 @@
 import assert from "node:assert/strict";
 import type { ErrorCode } from "../../../src/base/errors.ts";
 import { levelOperation } from "../../../src/machines/members/level.ts";
-import { levelOfId } from "../../../src/machines/once/request-id.ts";
 import {
   type Operation,
   OperationWriter,
@@ -35,7 +34,7 @@ import {
 export type Scene = (log: SceneLog) => void;
 
 export const small = Buffer.from("small é");
-/** From feature level 3 on, a row holds only a reference to it. */
+/** A row holds only a reference to it. */
 export const large = Buffer.from("large ".padEnd(70, "0123456789"));
 export const traceparent = `00-${"1".repeat(32)}-${"2".repeat(16)}-01`;
 export const hourMs = 3_600_000;
@@ -67,7 +66,7 @@ export class SceneLog {
     this.level = level;
     this.register(ownNode);
     this.apply(levelOperation(level));
-    if (level >= 3) this.apply(thresholdOperation(64));
+    this.apply(thresholdOperation(64));
     this.apply(kindsOperation([job], ownNode));
     this.call("queue.create", { queue: "q" });
   }
@@ -102,7 +101,6 @@ export class SceneLog {
     const operation = Object.assign(given, { slot: 0 });
     for (const each of "group" in operation ? operation.group : [operation])
       this.needLevel(levelOfOperation(each));
-    if (requestId !== undefined) this.needLevel(levelOfId(Buffer.from(requestId)));
     return this.#append(operation, { writer: 1, sequence: ++this.#sequence }, requestId);
   }
 
@@ -119,7 +117,6 @@ export class SceneLog {
     return operationOf({ verb, request } as AnyRequest, {
       owner: this.owner,
       tag: "t",
-      cluster: { level: () => this.level },
     });
   }
 

@@ -8,7 +8,6 @@
  */
 import { must } from "../../../src/base/assert.ts";
 import { TrubaError, errorText } from "../../../src/base/errors.ts";
-import { supports } from "../../../src/base/feature-level.ts";
 import { type Random, chance } from "../../../src/base/random.ts";
 import type { Clock } from "../../../src/base/time/clock.ts";
 import { detached } from "../../../src/machines/owner.ts";
@@ -120,10 +119,7 @@ export class PartialFailure {
     this.#enter(`with the link of h${leader.number} ${way} h${other.number} cut`);
     if (way !== "from") this.#world.block(leader.number, other.number);
     if (way !== "to") this.#world.block(other.number, leader.number);
-    // Some runs end in the middle of an upgrade, and older versions do not relay.
-    const rest = others.filter((member) => member !== other);
-    const hasRelay = rest.some(({ node }) => supports(must(node).build.maxLevel, "relay"));
-    return (member) => hasRelay || rest.includes(member);
+    return () => true;
   }
 
   #cut(one: Member, other: Member): void {

@@ -8,7 +8,6 @@
  *   A3  good work keeps making progress
  */
 import { must } from "../../../src/base/assert.ts";
-import { supports } from "../../../src/base/feature-level.ts";
 import { delay } from "../../../src/base/time/clock.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { type Random, chance, randomBelow } from "../../../src/base/random.ts";
@@ -168,11 +167,7 @@ export class AttemptsWorkload {
   /** Starts the deliveries and workers of a node, as `truba serve` and a program would. */
   #maybeWork({ node, clock }: Host): void {
     if (node === undefined || clock === undefined || this.#deliveries.has(node)) return;
-    if (
-      !supports(node.requests.level, "orderlyRelease") ||
-      !node.partitions.every(({ serves }) => serves)
-    )
-      return;
+    if (!node.partitions.every(({ serves }) => serves)) return;
     const world = { clock, random: new SeededRandom(this.#random.u32()), logger: silentLogger };
     const channel = () => new LocalChannel(node, clock, () => Promise.resolve());
     const endpoint = this.#handler.endpoint(clock);

@@ -1,12 +1,10 @@
 /** Load on queues whose tasks have keys. Few keys are used, so most pushes meet an earlier task. */
 import { limits } from "../../../src/base/limits.ts";
 import { type Random, chance, randomBelow } from "../../../src/base/random.ts";
-import type { Node } from "../../../src/node/node.ts";
 import type { PushFields } from "../../../src/protocol/push-rules.ts";
 import type { AnyRequest, Lease } from "../../../src/protocol/verbs/requests.ts";
 import { pick } from "../../draws.ts";
 import { checkKeys } from "../checkers/key-checks.ts";
-import { accept } from "./accepted-features.ts";
 import type { CheckReport, EndState, MachineWorkload } from "./machine-workload.ts";
 import type { Request } from "./request.ts";
 import type { StateBook } from "./state-book.ts";
@@ -30,13 +28,10 @@ export class KeyWorkload implements MachineWorkload {
   readonly #book: StateBook;
   readonly #random: Random;
   readonly #queues: readonly KeyedQueue[];
-  readonly #nodes: () => readonly Node[];
 
-  /** `nodes` returns the nodes that are running. */
-  constructor(random: Random, book: StateBook, nodes: () => readonly Node[]) {
+  constructor(random: Random, book: StateBook) {
     this.#book = book;
     this.#random = random;
-    this.#nodes = nodes;
     this.#queues = book.tags.map((tag, partition) => ({
       queue: `{${tag}}keyed`,
       partition,
@@ -46,9 +41,8 @@ export class KeyWorkload implements MachineWorkload {
   }
 
   next(client: number, random: Random): readonly Request[] {
-    if (!accept(this.#nodes(), "taskKeys")) return [];
     const played = pick(random, this.#queues);
-    const step = stepOf(played, random, accept(this.#nodes(), "dedupRules"));
+    const step = stepOf(played, random);
     // No such lease exists, so the group undoes its first step.
     const check = {
       verb: "queue.check",
@@ -111,11 +105,7 @@ export class KeyWorkload implements MachineWorkload {
   }
 }
 
-function stepOf(
-  { queue, held, isCreated }: KeyedQueue,
-  random: Random,
-  hasRules: boolean,
-): AnyRequest {
+function stepOf({ queue, held, isCreated }: KeyedQueue, random: Random): AnyRequest {
   if (!isCreated) {
     const kept = { keepMs: limits.keepMaxMs, keepValues: true };
     return {
@@ -137,7 +127,7 @@ function stepOf(
   const key = pick(random, ["a", "a", "b", "c"]);
   const ifExists = chance(random, 0.7) ? "replace" : "keep";
   const group = chance(random, 0.2) ? { group: pick(random, ["g", "h"]) } : {};
-  const rules = hasRules && key !== "a" ? rulesOf(key, ifExists) : {};
+  const rules = key !== "a" ? rulesOf(key, ifExists) : {};
   return {
     verb: "queue.push",
     request: { queue, payload: Buffer.of(1), key, ifExists, delayMs, ...group, ...rules },

@@ -5,10 +5,8 @@
 import { must } from "../../../src/base/assert.ts";
 import { limits } from "../../../src/base/limits.ts";
 import { type Random, chance, randomBelow } from "../../../src/base/random.ts";
-import type { Node } from "../../../src/node/node.ts";
 import type { AnyRequest, Lease } from "../../../src/protocol/verbs/requests.ts";
 import { pick } from "../../draws.ts";
-import { accept } from "./accepted-features.ts";
 import type { CheckReport, EndState, MachineWorkload } from "./machine-workload.ts";
 import type { Request } from "./request.ts";
 import type { StateBook } from "./state-book.ts";
@@ -28,12 +26,9 @@ export class TaskWorkload implements MachineWorkload {
   readonly #book: StateBook;
   /** One for each partition. */
   readonly #queues: readonly QueueUnderTest[];
-  readonly #nodes: () => readonly Node[];
 
-  /** `nodes` returns the nodes that are running. */
-  constructor(random: Random, book: StateBook, nodes: () => readonly Node[]) {
+  constructor(random: Random, book: StateBook) {
     this.#book = book;
-    this.#nodes = nodes;
     this.#queues = book.tags.map((tag) => {
       const settings = {
         queue: `{${tag}}tasks`,
@@ -57,10 +52,6 @@ export class TaskWorkload implements MachineWorkload {
     const partition = randomBelow(random, this.#queues.length);
     const played = must(this.#queues[partition]);
     const step = stepOf(played, random);
-    if (step.verb === "queue.retry" && !accept(this.#nodes(), "retryAll")) return [];
-    if (step.verb === "queue.update" && !accept(this.#nodes(), "taskUpdates")) return [];
-    const isFair = played.plan.settings.groupConcurrency !== undefined;
-    if (isFair && !accept(this.#nodes(), "batchedGroups")) return [];
     const requestId = step.verb === "queue.pop" ? undefined : this.#book.requestId(random);
     // The second acknowledgement fails, so the first is undone with its event and its turn.
     const group = step.verb === "queue.ack" && chance(random, 0.1);

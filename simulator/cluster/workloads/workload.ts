@@ -29,7 +29,6 @@ import { StateWorkload } from "./state-workload.ts";
 import { TaskWorkload } from "./task-workload.ts";
 import type { KindSettings } from "../../../src/machines/sessions/kinds.ts";
 import { AbsentLog } from "../../../src/partition/absent-log.ts";
-import type { Node } from "../../../src/node/node.ts";
 import type { Partition } from "../../../src/partition/partition.ts";
 import { pick } from "../../draws.ts";
 
@@ -151,11 +150,10 @@ export class Workload {
       new StateBook(clock, cluster.partitions, (request) =>
         trace(textOfState(request), request.partition),
       );
-    const nodes = (): Node[] => cluster.hosts.flatMap((host) => cluster.nodeOn(host) ?? []);
     if (oracle !== undefined && chance(random, 1 / 3))
-      this.#tasks = new TaskWorkload(random, newBook(), nodes);
+      this.#tasks = new TaskWorkload(random, newBook());
     else if (oracle !== undefined && chance(random, 1 / 2))
-      this.#tasks = new KeyWorkload(random, newBook(), nodes);
+      this.#tasks = new KeyWorkload(random, newBook());
     this.#machines = [this.records, this.states, this.#schedules ?? [], this.#tasks ?? []].flat();
     if (this.#schedules !== undefined) trace("the run has schedules");
     trace(`clients: ${JSON.stringify(this.shape)}, records: ${JSON.stringify(this.records.shape)}`);

@@ -69,10 +69,11 @@ export interface LogDisk extends Pick<FileSystem, "rename" | "unlink" | "syncDir
 }
 
 export interface DirectoryLock {
-  /** Shows the lock to version 0.6.0 and older too. Throws TrubaError DATALOCKED. */
-  keepOwnerJson?(): Promise<void>;
-  /** Call it once those versions refuse the directory anyway. */
-  dropOwnerJson?(): void;
+  /**
+   * Since when only processes of this version have used the directory, in wall time. It passes from
+   * each owner to the next one of the same version, and is lost otherwise. It is not synced.
+   */
+  newSinceMs?: number | undefined;
   release(): void;
 }
 

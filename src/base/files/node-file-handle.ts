@@ -3,7 +3,6 @@ import * as fs from "node:fs";
 import { AssertionError } from "../assert.ts";
 import { systemErrorCode } from "../errors.ts";
 import type { OwnedDirectory } from "../ownership/owned-directory.ts";
-import { isError } from "../realm.ts";
 import type { FileHandle } from "./file-system.ts";
 
 export class NodeFileHandle implements FileHandle {
@@ -119,7 +118,7 @@ export class NodeFileHandle implements FileHandle {
 
 /** Appends the path to a system error's message. Node omits it for calls on a descriptor. */
 export function withPath(error: unknown, path: string): unknown {
-  if (isError(error) && systemErrorCode(error) !== undefined && !("path" in error))
+  if (Error.isError(error) && systemErrorCode(error) !== undefined && !("path" in error))
     error.message += ` '${path}'`;
   return error;
 }

@@ -103,7 +103,7 @@ export class Claim {
   /** Rewrites the record, and returns whether that has worked. */
   beat(changes: Partial<Owner> = {}): boolean {
     this.#owner = { ...this.#owner, ...changes };
-    const line = ownerLine(this.#owner, this.#beats++);
+    const line = ownerLine(this.#owner, this.#beats++, this.#line);
     const bytes = attempt(() => fs.writeSync(this.#descriptor, line, 0));
     this.#line = bytes === Buffer.byteLength(line) ? line : undefined;
     // A network file system sends changes to its server when a writable descriptor is closed.

@@ -19,8 +19,8 @@
  * heartbeat. An owner that was only paused stops when it wakes, but completes the calls under way.
  */
 import * as fs from "node:fs";
-import { setTimeout as sleep } from "node:timers/promises";
 import { TrubaError } from "../errors.ts";
+import { maxLevel } from "../feature-level.ts";
 import { type DirectoryLock, type LockListener, privateModes } from "../files/file-system.ts";
 import { limits } from "../limits.ts";
 import { ClaimSocket } from "./claim-socket.ts";
@@ -34,10 +34,10 @@ import {
   inodeOf,
   isMissing,
   noFlockPath,
+  ownerJsonPath,
   readOlderOwner,
 } from "./owner-files.ts";
-import { clearOwnerJson, OwnerJson } from "./owner-json.ts";
-import { attempt, describeOwner, type Owner, thisProcess } from "./owner.ts";
+import { attempt, describeOwner, thisProcess } from "./owner.ts";
 
 export interface LockOptions {
   /** Lets tests exercise the locking methods of other platforms. */
@@ -68,7 +68,7 @@ export class OwnedDirectory implements DirectoryLock {
   readonly #parts: Parts;
   readonly #timer: NodeJS.Timeout;
   #listener: LockListener | undefined;
-  #ownerJson: OwnerJson | undefined;
+  #newSinceMs: number | undefined;
   #loss: TrubaError | undefined;
   #isReleased = false;
   /** Wall time, because monotonic time stands still while a machine sleeps. */
@@ -111,7 +111,11 @@ export class OwnedDirectory implements DirectoryLock {
       owned = new OwnedDirectory({ claimant, inode, locks, socket, claim, timing });
       owned.check();
       claim.removeFormer();
-      if (readOlderOwner(directory)?.text === older.text) clearOwnerJson(directory);
+      // The file itself stays, because macOS locks it.
+      if (readOlderOwner(directory)?.text === older.text)
+        attempt(() => fs.truncateSync(ownerJsonPath(directory)));
+      if (former.owner?.upgrade?.level === maxLevel)
+        owned.newSinceMs = former.owner.upgrade.sinceMs;
       const address = former.owner?.address;
       if (address !== undefined && (await probe(address)) === "refused")
         removeTemporarySocket(address);
@@ -131,8 +135,15 @@ export class OwnedDirectory implements DirectoryLock {
     return this.#loss === undefined && !this.#isReleased;
   }
 
-  get keepsOwnerJson(): boolean {
-    return this.#ownerJson !== undefined;
+  get newSinceMs(): number | undefined {
+    return this.#newSinceMs;
+  }
+
+  set newSinceMs(sinceMs: number | undefined) {
+    if (sinceMs === this.#newSinceMs || !this.isHeld) return;
+    this.#newSinceMs = sinceMs;
+    const upgrade = sinceMs === undefined ? undefined : { level: maxLevel, sinceMs };
+    this.#parts.claim.beat({ upgrade });
   }
 
   /** Throws TrubaError DATALOCKED unless the directory is held, or the system's error if in doubt. */
@@ -141,12 +152,11 @@ export class OwnedDirectory implements DirectoryLock {
     if (this.#isReleased)
       throw new TrubaError("DATALOCKED", `data directory "${this.path}" has been released`);
     const nowMs = Date.now();
-    const rival = this.#ownerJson?.rival;
-    if (rival === undefined && this.#isInPlace()) {
+    if (this.#isInPlace()) {
       this.#checkedMs = nowMs;
       return;
     }
-    const loss = (this.#loss = this.#lossTo(rival));
+    const loss = (this.#loss = this.#lossError());
     // The caller is in the middle of a file operation.
     queueMicrotask(() => this.#listener?.lost(loss));
     throw loss;
@@ -184,24 +194,6 @@ export class OwnedDirectory implements DirectoryLock {
     if (this.isHeld) this.#parts.claim.beat({ restoring: false });
   }
 
-  async keepOwnerJson(): Promise<void> {
-    const { claimant } = this.#parts;
-    if (this.#ownerJson !== undefined) return;
-    this.check();
-    await awaitOlderOwner(claimant);
-    this.checkAfterPause();
-    this.#ownerJson = new OwnerJson(this.path, claimant.own);
-    this.#ownerJson.beat();
-    if (claimant.platform === "linux" && claimant.own.local !== true)
-      await sleep(limits.ownerSettleMs);
-    this.check();
-  }
-
-  dropOwnerJson(): void {
-    if (this.#ownerJson !== undefined && this.isHeld) clearOwnerJson(this.path);
-    this.#ownerJson = undefined;
-  }
-
   /** Leaves no trace in a directory without data. To others, it is as if it had been replaced. */
   erase(): void {
     this.check();
@@ -215,7 +207,6 @@ export class OwnedDirectory implements DirectoryLock {
     if (this.#isReleased) return;
     this.#listener = undefined;
     clearInterval(this.#timer);
-    this.dropOwnerJson();
     // If the release is not recorded, the closed socket stays as proof.
     if (this.isHeld && claim.beat({ released: true })) socket.remove();
     this.#isReleased = true;
@@ -246,7 +237,6 @@ export class OwnedDirectory implements DirectoryLock {
   #beat(): void {
     this.#beatMs = performance.now();
     this.#parts.claim.beat();
-    this.#ownerJson?.beat();
   }
 
   #isInPlace(): boolean {
@@ -259,14 +249,14 @@ export class OwnedDirectory implements DirectoryLock {
     }
   }
 
-  #lossTo(rival: Owner | undefined): TrubaError {
+  #lossError(): TrubaError {
     const { claim, inode } = this.#parts;
     const highest = attempt(() => highestClaim(this.path));
     let what = `has lost its file owner.${claim.number}, so it may have been emptied or replaced`;
     if (!fs.existsSync(this.path)) what = "was deleted or moved while it was open";
     else if (attempt(() => inodeOf(this.path)) !== inode) what = "was replaced while it was open";
-    else if (rival !== undefined || (highest?.number ?? 0) > claim.number)
-      what = `was taken over by ${describeOwner(rival ?? highest?.owner)}`;
+    else if ((highest?.number ?? 0) > claim.number)
+      what = `was taken over by ${describeOwner(highest?.owner)}`;
     return new TrubaError("DATALOCKED", `data directory "${this.path}" ${what}`);
   }
 }

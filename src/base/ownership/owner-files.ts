@@ -4,7 +4,8 @@
  * - `owner.N`: a claim. The one with the highest number counts.
  * - `owner.N.RUN`: the socket that shows that the claimant is alive.
  * - `owner.no-flock`: a process without the system lock has been here, and needs those sockets.
- * - `owner.json`: the owner's record for version 0.6.0 and older. It is empty without an owner.
+ * - `owner.json`: the record of an owner before version 0.7.0, which keeps this version out while
+ *   it is alive. It is empty otherwise.
  */
 import * as fs from "node:fs";
 import { dirname } from "node:path";

@@ -35,6 +35,8 @@ export interface Owner {
   /** It will share the directory once it has started. A replay or a restore may take long. */
   readonly restoring?: boolean;
   readonly released?: boolean;
+  /** See `DirectoryLock.newSinceMs`. `level` stands for the version. */
+  readonly upgrade?: { readonly level: number; readonly sinceMs: number } | undefined;
 }
 
 export function thisProcess(directory: string, platform: NodeJS.Platform, system: boolean): Owner {
@@ -66,8 +68,8 @@ export function describeOwner(owner: Owner | undefined): string {
 }
 
 /** One line of JSON. It is padded, so that it can be rewritten in place, even on a full disk. */
-export function ownerLine(owner: Owner, beats: number): string {
-  return `${JSON.stringify({ ...owner, beats }).padEnd(1_023)}\n`;
+export function ownerLine(owner: Owner, beats: number, former = ""): string {
+  return `${JSON.stringify({ ...owner, beats }).padEnd(Math.max(1_023, former.length - 1))}\n`;
 }
 
 /** Returns `undefined` for a file that is empty, or was read in the middle of a write. */

@@ -11,7 +11,6 @@ import { NodeConnection } from "../network/node-connection.ts";
 import { connectTo } from "./local-socket.ts";
 import { claimPath, highestClaim, isCopy, recordedOwner, sharedSocketPath } from "./owner-files.ts";
 import { attempt, describeOwner } from "./owner.ts";
-import { olderPipe } from "./shared-listener.ts";
 
 /** No process listens, or it does not accept connections at the moment. */
 const absentCodes: ReadonlySet<unknown> = new Set([
@@ -117,8 +116,7 @@ export class SharedDirectory {
     if (!isWindows) yield sharedSocketPath(this.path);
     const owner = recordedOwner(this.path);
     if (owner === undefined) return;
-    const { address, local } = owner;
-    if (isWindows && local === undefined) yield olderPipe(this.path);
+    const { address } = owner;
     if (address === undefined || !(isWindows || isOurs(address))) return;
     // A copy of a directory has the address of the original's owner.
     const isOriginal = (): boolean =>

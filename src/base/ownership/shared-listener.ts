@@ -6,7 +6,7 @@
  * 2. A socket in the private `DIR/truba.sock.d`, to which `truba.sock` links.
  * 3. A socket in a private temporary directory, or on Windows a pipe. Its random name is in the claim.
  */
-import { createHash, randomBytes } from "node:crypto";
+import { randomBytes } from "node:crypto";
 import * as fs from "node:fs";
 import type { Server, Socket } from "node:net";
 import { basename } from "node:path";
@@ -18,12 +18,6 @@ import { listenAt, makeSocketDirectory, removeTemporarySocket } from "./local-so
 import type { OwnedDirectory } from "./owned-directory.ts";
 import { sharedSocketPath } from "./owner-files.ts";
 import { attempt } from "./owner.ts";
-
-/** The pipe of version 0.6.0. Any user could take this name. */
-export function olderPipe(directory: string): string {
-  const hash = createHash("sha256").update(fs.realpathSync.native(directory));
-  return `\\\\.\\pipe\\truba-shared-${hash.digest("hex")}`;
-}
 
 export class SharedListener {
   readonly #owned: OwnedDirectory;
@@ -65,9 +59,6 @@ export class SharedListener {
     const name = `\\\\.\\pipe\\truba-shared-${randomBytes(16).toString("hex")}`;
     await this.#bind("random", name);
     this.#owned.publish(name);
-    // If that name is taken, only older processes cannot connect, and they report it.
-    if (this.#owned.keepsOwnerJson)
-      await this.#bind("usual", olderPipe(this.#owned.path)).catch(() => {});
   }
 
   async #listenOnSocket(): Promise<void> {

@@ -14,7 +14,6 @@ import { limits } from "../../base/limits.ts";
 import type { Logger } from "../../base/logger.ts";
 import { machineBytes } from "../../base/machine-memory.ts";
 import type { Address } from "../../base/network/network.ts";
-import { isError } from "../../base/realm.ts";
 import { type Clock, delayInTicks } from "../../base/time/clock.ts";
 import { addressText } from "../../base/network/addresses.ts";
 import { isWildcard } from "../../cluster/joining/join.ts";
@@ -24,7 +23,6 @@ import { documentLinks } from "../../node/document-links.ts";
 import { QuickWrites } from "../../base/files/quick-writes.ts";
 import { Node } from "../../node/node.ts";
 import { conflictingOption } from "../../node/identity/option-conflict.ts";
-import { warnOfUpgrade } from "../../node/upgrade.ts";
 import { PostgresDatabase } from "../../postgres/postgres-database.ts";
 import { isLoopback } from "../../server/access.ts";
 import { ClientPort } from "../../server/resp/client-port.ts";
@@ -262,7 +260,6 @@ async function serve(parts: ServeParts): Promise<void> {
     await node.stop();
     throw error;
   }
-  warnOfUpgrade(node, logger);
   warnIfSingleVoter(context);
   context.mounts?.record();
   deliveries.run();
@@ -436,7 +433,7 @@ async function finishWork({ node, deliveries, graceMs }: ServingNode): Promise<v
 function stopOnBugs(logger: Logger): void {
   const stop = (error: unknown): void => {
     logger.error(
-      { error: isError(error) ? (error.stack ?? error.message) : String(error) },
+      { error: Error.isError(error) ? (error.stack ?? error.message) : String(error) },
       "stopping the node after an internal error",
     );
     process.exit(emergencyExitCode);

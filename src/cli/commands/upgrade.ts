@@ -1,4 +1,4 @@
-/** `truba upgrade finish`: raises the feature level of a running cluster. */
+/** `truba upgrade finish`: raises the feature level of a running cluster, or of a directory. */
 import { replyTo } from "./node-commands.ts";
 import type { NodeFlags } from "../connection-flags.ts";
 

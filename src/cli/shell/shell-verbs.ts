@@ -15,7 +15,7 @@ const recordList = defineVerbs(
   {
     "record.list": {
       kind: "read",
-      traits: { partition: "all", effect: "none", waits: false, traced: false, level: 1 },
+      traits: { partition: "all", effect: "none", waits: false, traced: false },
       help: "Lists the keys of records, in order.",
       request: {
         pattern: text("pattern that keys must match; * matches any text, ? any byte").optional(),

@@ -9,7 +9,7 @@ import { addressText } from "../../base/network/addresses.ts";
 import type { ReplicaProblem } from "../../protocol/cluster-status.ts";
 import type { MemberProblem } from "../cluster-view.ts";
 import { namesText, partitionsText } from "../roster/list-text.ts";
-import type { HealthReport, Status } from "../links/messages.ts";
+import type { HealthReport } from "../links/messages.ts";
 import { OwnHealth, type OwnHealthParts } from "./own-health.ts";
 import { type Member, memberOf } from "../roster/roster.ts";
 import type { Statuses } from "../statuses.ts";
@@ -53,11 +53,8 @@ export class Health {
   /** Whether both nodes are running, but have no direct link to each other. */
   isCut(one: number, other: number): boolean {
     const reports = this.#reports;
-    if (!reports.has(one) || !reports.has(other)) return false;
     const lacks = (from: number, to: number): boolean =>
-      reports.get(from)?.unlinked.includes(to) === true ||
-      // An older version takes a relayed link for a direct one, so the newer side decides.
-      (!this.#sendsReports(from) && this.#sendsReports(to));
+      reports.get(from)?.unlinked.includes(to) === true;
     // Both must agree, because one side's report may predate a restart of the other.
     return lacks(one, other) && lacks(other, one);
   }
@@ -149,11 +146,6 @@ export class Health {
     };
   }
 
-  #sendsReports(node: number): boolean {
-    const { local, statuses } = this.#parts;
-    return node === local.facts.node || statuses.last(node)?.health !== undefined;
-  }
-
   #isBehind(node: number, partition: number): boolean {
     return this.#behind.get(partition)?.has(node) === true;
   }
@@ -171,8 +163,7 @@ export class Health {
     if (this.#cached !== undefined) return this.#cached;
     const { local, statuses } = this.#parts;
     const reports = new Map([[local.facts.node, this.#own.report]]);
-    for (const status of statuses.current)
-      reports.set(status.facts.node, status.health ?? impliedReport(status, local.roster.members));
+    for (const status of statuses.current) reports.set(status.facts.node, status.health);
     return (this.#cached = reports);
   }
 }
@@ -212,23 +203,5 @@ function damagedIn(partitions: readonly number[]): MemberProblem {
     text: `has damaged files of ${partitionsText(partitions)}`,
     remedy:
       'start any member that is down; if that gives no majority, put the files back and restart it, or run the "truba recover" command in its log',
-  };
-}
-
-/** What the status of a version before 0.6.0 reveals. Its full disk shows only as lag. */
-function impliedReport(
-  { facts, linked, memory, voters = [] }: Status,
-  members: readonly Member[],
-): HealthReport {
-  const isUnlinked = (node: number): boolean =>
-    node !== facts.node && linked?.some((peer) => peer.node === node) === false;
-  return {
-    isDiskFull: false,
-    isDiskStalled: false,
-    isMemoryFull: memory?.isFull === true,
-    unlinked: members.map(({ node }) => node).filter(isUnlinked),
-    undialable: [],
-    leads: [...voters.keys()].filter((partition) => voters[partition] !== null),
-    behind: [],
   };
 }

@@ -3,11 +3,10 @@
  * cluster. A new node learns the settings for its data directory here; it becomes a member later,
  * once it is listening and has a link.
  */
-import { isError } from "../../base/realm.ts";
 import { delay } from "../../base/time/clock.ts";
 import type { Environment } from "../../base/environment.ts";
 import { TrubaError, errorText, asError } from "../../base/errors.ts";
-import { type Build, firstLevel } from "../../base/feature-level.ts";
+import { type Build, minLevel } from "../../base/feature-level.ts";
 import { limits } from "../../base/limits.ts";
 import type { Address } from "../../base/network/network.ts";
 import { staggeredAnswers } from "../../base/network/staggered-answers.ts";
@@ -16,13 +15,7 @@ import { Bootstrap } from "./bootstrap.ts";
 import type { ClusterMembership, ClusterOptions } from "../cluster-parts.ts";
 import { isFatal } from "../links/hello-check.ts";
 import { dial } from "../links/link.ts";
-import {
-  type PeerHello,
-  PeerRefusal,
-  type Welcome,
-  calleeText,
-  helloVersion,
-} from "../links/messages.ts";
+import { type PeerHello, PeerRefusal, type Welcome, calleeText } from "../links/messages.ts";
 import { stayingMemberNamed, stayingMembers } from "../roster/roster.ts";
 
 /** The pause between two rounds of asking other nodes. */
@@ -71,7 +64,7 @@ export async function findCluster(
       const refusals: PeerRefusal[] = [];
       const answers = staggeredAnswers(environment.clock, otherAddresses(options), askAt);
       for await (const [address, { answer, answersToFounder }] of answers) {
-        if (!isError(answer)) {
+        if (!Error.isError(answer)) {
           // While this request was in flight, this node told the founder that it is empty. The
           // founder may create a new cluster because of that, so the welcome may be stale. Ask
           // again.
@@ -114,7 +107,7 @@ export async function checkCluster(
   const refusals: TrubaError[] = [];
   const isAccepted = async (addresses: readonly Address[], asking: typeof askAt) => {
     for await (const [address, answer] of staggeredAnswers(clock, addresses, asking)) {
-      if (!isError(answer)) return true;
+      if (!Error.isError(answer)) return true;
       const why = `${addressText(address)}: ${errorText(answer)}`;
       logger.warn({ why }, "--join: could not contact a node; continuing");
       if (!isPermanent(answer)) continue;
@@ -158,10 +151,12 @@ export async function ask(
   address: Address,
   known: Partial<PeerHello>,
 ): Promise<Welcome | Error> {
-  const { network, secret = "", port } = options;
+  const { network, secret = "", port, version, maxLevel } = options;
   const hello = {
     purpose: "ask",
-    ...helloVersion(options, firstLevel),
+    version,
+    maxLevel,
+    level: minLevel,
     cluster: "",
     from: 0,
     run: 0,

@@ -18,7 +18,6 @@ import { TrubaError, errorText } from "../../base/errors.ts";
 import type { Build } from "../../base/feature-level.ts";
 import type { Listener } from "../../base/network/network.ts";
 import { staggeredAnswers } from "../../base/network/staggered-answers.ts";
-import { isError } from "../../base/realm.ts";
 import { delay } from "../../base/time/clock.ts";
 import { addressText } from "../../base/network/addresses.ts";
 import type { ClusterOptions } from "../cluster-parts.ts";
@@ -69,8 +68,7 @@ export async function meetRestoredMembers(
     for (;;) {
       const waiting = new Map([[self, self]]);
       for await (const [member, answer] of staggeredAnswers(environment.clock, others, askAt)) {
-        if (!isError(answer)) return admitted(own, member, answer);
-        // Version 0.5.0 does not know this purpose, and answers as it would to a foreign node.
+        if (!Error.isError(answer)) return admitted(own, member, answer);
         if (isPermanent(answer))
           throw answer.code === "CLUSTER" ? outsider(member) : refusedAt(member.address, answer);
         const met = waitingMember(own, member, answer);

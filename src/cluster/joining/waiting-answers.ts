@@ -1,4 +1,4 @@
-/** What waiting nodes tell each other in the text of `NO BUSY`. Released versions parse it too. */
+/** What waiting nodes tell each other in the text of `NO BUSY`. The previous release parses it too. */
 
 /** An empty node's advertised address, and its `--join` list with commas. */
 type EmptyNode = Readonly<Record<"address" | "list", string | undefined>>;

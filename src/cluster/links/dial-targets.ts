@@ -1,5 +1,4 @@
 /** Computes the addresses at which a node dials the other members. Pure. */
-import { buildOf, supports } from "../../base/feature-level.ts";
 import type { Address } from "../../base/network/network.ts";
 import { addressText } from "../../base/network/addresses.ts";
 import type { Status } from "./messages.ts";
@@ -17,7 +16,7 @@ export function dialTargets(
 ): Target[] {
   const own = addressText(facts.address);
   const reported = statuses.flatMap(({ linked = [], facts: peer }) => {
-    const relay = peer && supports(buildOf(peer).maxLevel, "relay") ? peer.node : undefined;
+    const relay = peer?.node;
     return linked.map(({ node, address }) => ({ node, address, relay }));
   });
   const members = [...roster.members, ...reported.filter(({ node }) => memberOf(roster, node))];

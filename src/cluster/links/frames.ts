@@ -30,11 +30,11 @@ export const sectionKinds = {
   /** Forwarded requests and responses (node/routing/). Pieces precede a message's last part. */
   forward: 12,
   forwardPiece: 13,
-  /** The next two kinds are sent only to a peer that supports level 3. See heartbeat-repeats.ts. */
+  /** For the next two kinds, see heartbeat-repeats.ts. */
   repeats: 14,
   /** The fields of a status that differ from the previous status on the link. */
   statusChanges: 15,
-  /** A block of values, or a request for one. No value has a reference below level 3. */
+  /** A block of values, or a request for one. */
   values: 16,
 } as const;
 

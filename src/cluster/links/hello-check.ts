@@ -5,7 +5,7 @@
  * nodes out of it. The dialer prints the refusals: "this node" is the dialer, and "that node" is
  * the one that refuses.
  */
-import { type Build, buildOf, firstLevel, firstLevelVersion } from "../../base/feature-level.ts";
+import { type Build, buildOf, firstLevel, minLevel, minVersion } from "../../base/feature-level.ts";
 import { type PeerHello, PeerRefusal, type Welcome, wantsOnlyWelcome } from "./messages.ts";
 import { isRemoved, levelOf } from "../roster/roster.ts";
 
@@ -74,8 +74,8 @@ export function isFatal({ code, message }: PeerRefusal, clusterId: string): bool
  */
 function checkLevel(hello: PeerHello, own: Build, level: number): void {
   const { maxLevel } = buildOf(hello);
-  const isUnknown = hello.maxLevel === undefined && hello.version !== firstLevelVersion;
-  if (isUnknown || maxLevel < level) {
+  if (maxLevel < minLevel) throw new PeerRefusal("VERSION", tooOldText("this node"));
+  if (maxLevel < level) {
     const text = `the cluster is at feature level ${level}, which this node's version does not support; install version ${own.version}`;
     throw new PeerRefusal("VERSION", text);
   }
@@ -84,6 +84,16 @@ function checkLevel(hello: PeerHello, own: Build, level: number): void {
     const text = `that node runs version ${own.version}, which does not support feature level ${hello.level}; upgrade it`;
     throw new PeerRefusal("NODE", text);
   }
+}
+
+/** Nodes before the previous release refuse this version too, but their advice is incomplete. */
+export function withRemedy(refusal: string): string {
+  const isTooOld = refusal.includes(`does not support feature level ${minLevel};`);
+  return isTooOld ? tooOldText("that node") : refusal;
+}
+
+function tooOldText(subject: string): string {
+  return `${subject} runs a version before ${minVersion}, which cannot work with versions after it; stop all nodes and start them with the new version, or first upgrade them all to ${minVersion}`;
 }
 
 export function copiedDirectoryRefusal(): PeerRefusal {

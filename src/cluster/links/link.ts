@@ -10,6 +10,7 @@ import type { Address, Connection, ConnectionEvents, Network } from "../../base/
 import { type Message, messageTypes } from "../../raft/vocabulary.ts";
 import { FrameReader, FrameWriter, type SectionListener, sectionKinds } from "./frames.ts";
 import { RepeatReader, RepeatWriter } from "./heartbeat-repeats.ts";
+import { withRemedy } from "./hello-check.ts";
 import {
   type PeerHello,
   PeerRefusal,
@@ -38,8 +39,6 @@ const lineMaxBytes = { hello: 8_192, welcome: 1_048_576 } as const;
 export class Link implements ConnectionEvents {
   /** The peer's greeting. Rejects if the link closes first. */
   readonly line: Promise<string>;
-  /** Whether the peer understands repeated heartbeats and changes of a status. */
-  abbreviates = false;
   /** Whether the link leads through a relay (relay.ts), and a direct one has become possible. */
   isDetour: () => boolean = () => false;
   readonly #connection: Connection;
@@ -120,8 +119,7 @@ export class Link implements ConnectionEvents {
   /** Queues a Raft message for {@link flush}. Drops it if the peer is too slow; Raft resends it. */
   enqueue(partition: number, message: Message): void {
     if (this.#connection.bufferedBytes > limits.peerOutputMaxBytes) return;
-    if (!this.abbreviates || !this.#ownRepeats.maybeAdd(partition, message))
-      this.#writer.addMessage(partition, message);
+    if (!this.#ownRepeats.maybeAdd(partition, message)) this.#writer.addMessage(partition, message);
     if (this.#writer.bytes >= limits.raftMessageMaxBytes) this.#write();
     else if (message.type !== messageTypes.commitNotice || this.#eagerTicks > 0)
       this.#needsFlush = true;
@@ -274,7 +272,7 @@ export async function dial(
     if (line.startsWith("OK ")) return { link, welcome: readWelcome(line.slice(3)) };
     // `-CODE` is a RESP error from the client port itself, or from a version without clustering.
     const [, code, text = ""] = /^(?:NO |-)([A-Z]+) (.*)$/.exec(line) ?? [];
-    if (code !== undefined) throw new PeerRefusal(code, text);
+    if (code !== undefined) throw new PeerRefusal(code, withRemedy(text));
     throw new PeerRefusal("HELLO", "the address is not the client port of a Truba node");
   } catch (error) {
     link.close("refused");

@@ -7,7 +7,6 @@
  * Frames follow the greeting; see frames.ts.
  */
 import { TrubaError } from "../../base/errors.ts";
-import { type Build, firstLevel, firstLevelVersion } from "../../base/feature-level.ts";
 import { addressText } from "../../base/network/addresses.ts";
 import { type DiskFacts, nothingPending } from "../../wal/disk-space.ts";
 import type { MemoryReport } from "../cluster-view.ts";
@@ -24,8 +23,9 @@ export interface PeerHello {
    */
   readonly purpose: string;
   readonly version: string;
-  /** The cluster's feature level as the dialer knows it. Version 0.4.0 sends neither level. */
+  /** The cluster's feature level as the dialer knows it. */
   readonly level?: number;
+  /** Absent only in the hello of version 0.4.0, which is refused. */
   readonly maxLevel?: number;
   /** The cluster id; empty for a data directory that does not belong to a cluster yet. */
   readonly cluster: string;
@@ -50,14 +50,6 @@ export function wantsOnlyWelcome({ purpose }: PeerHello): boolean {
 /** The part of a node's identity that survives a disk wipe, because it comes from the options. */
 export function calleeText(clusterName: string, { name, address }: NodeFacts): string {
   return JSON.stringify([clusterName, name, addressText(address)]);
-}
-
-/** Nodes of 0.4.0 accept only their own version string, so at level 1 every node sends that. */
-export function helloVersion(
-  { version, maxLevel }: Build,
-  level: number,
-): Pick<PeerHello, "version" | "level" | "maxLevel"> {
-  return { version: level === firstLevel ? firstLevelVersion : version, level, maxLevel };
 }
 
 export interface Welcome {
@@ -88,34 +80,34 @@ export interface Status extends Claim {
   /**
    * By partition: the voters, if the sender leads it and they are settled; otherwise `null`.
    * Settled means that a majority of them has this configuration on disk as committed, and knows
-   * the sender's roster. Version 0.4.0 sends neither this field nor the following ones.
+   * the sender's roster.
    */
-  readonly voters?: readonly (readonly number[] | null)[];
+  readonly voters: readonly (readonly number[] | null)[];
   /** The nodes that the sender has a link to, at the addresses that they advertise. */
-  readonly linked?: readonly Pick<NodeFacts, "node" | "address">[];
+  readonly linked: readonly Pick<NodeFacts, "node" | "address">[];
   /** The sender is leaving, its clients' work has ended, and another member has its documents. */
-  readonly drained?: boolean;
+  readonly drained: boolean;
   /**
    * The sender's replicas. This field and the next three are sent only once a cluster is spread.
    */
   readonly replicas?: readonly PackedReport[];
   /** See `OwnReports.spareBytes`. */
   readonly spareBytes?: number;
-  /** Absent before version 0.6.0. */
   readonly spareDiskBytes?: number;
   /**
    * Entries that the sender's replicas lack. A receiver with other partitions cannot compute it.
    */
   readonly lag?: number;
-  /** Versions before 0.6.0 neither send nor read this field and the next. */
-  readonly health?: HealthReport;
+  readonly health: HealthReport;
   readonly workers?: WorkerReport | undefined;
-  /** Sent while its disk is nearly full. Versions before 0.7.0 lack this field and the next two. */
+  /** Sent while its disk is nearly full. */
   readonly disk?: DiskFacts | undefined;
   /** Like `mayLead`, but also true below the reserve, while its log can grow. */
-  readonly couldLead?: boolean;
+  readonly couldLead: boolean;
   /** By partition: the disk space for a copy of its replica. Sent while some member is stuck. */
   readonly replicaBytes?: readonly number[] | undefined;
+  /** See `Upgrade.newSinceMs`. */
+  readonly newSinceMs?: number | undefined;
 }
 
 /** The state of a member that is too full to catch up; see stuck-replicas.ts. */
@@ -133,9 +125,8 @@ export interface HealthReport {
   readonly isDiskFull: boolean;
   readonly isDiskStalled: boolean;
   readonly isMemoryFull: boolean;
-  /** The partitions whose replica is out of service. Absent before version 0.7.0. */
+  /** The partitions whose replica is out of service. */
   readonly damaged?: readonly number[] | undefined;
-  /** Absent before version 0.7.0. */
   readonly stuck?: StuckReport | undefined;
   /** The members to which it has no direct link. */
   readonly unlinked: readonly number[];
@@ -220,7 +211,8 @@ const diskFacts: DiskFacts = {
   isRejected: false,
   isBlocked: false,
 };
-const firstStatus: Status = {
+/** `voters` is checked on its own, because it may hold `null`. */
+const requiredFields: Omit<Status, "voters"> = {
   facts,
   lost: [{ partition: 0, replica: 0 }],
   wallMs: 0,
@@ -228,7 +220,11 @@ const firstStatus: Status = {
   term: 0,
   applied: [0],
   mayLead: false,
+  couldLead: false,
   stops: false,
+  drained: false,
+  linked: [{ node: 0, address: noAddress }],
+  health: healthReport,
 };
 
 /**
@@ -237,27 +233,27 @@ const firstStatus: Status = {
  */
 export function readStatus(text: string | Buffer, previous?: Status): Status {
   const status = { ...previous, ...readFields(text) };
-  if (!isLike(status, firstStatus))
+  if (!isLike(status, requiredFields as Status))
     throw new TrubaError("DATADAMAGED", "a peer's message has a missing or malformed field");
   const {
-    voters = [],
-    linked = [],
+    voters,
+    health,
     replicas = [],
     spareBytes = 0,
     spareDiskBytes = 0,
     lag = 0,
-    health = healthReport,
+    newSinceMs = 0,
     workers = sampleWorkerReport,
     replicaBytes = [],
     disk = diskFacts,
   } = status;
   const hasVoters = Array.isArray(voters) && voters.every((ids) => isLike(ids ?? [], [0]));
-  const hasReplicas = isLike(replicas, [[[0]]]) && isLike([spareBytes, spareDiskBytes, lag], [0]);
-  const hasLinks = isLike(linked, [{ node: 0, address: noAddress }]);
-  const hasReports = isLike(health, healthReport) && isLike(workers, sampleWorkerReport);
+  const hasReplicas =
+    isLike(replicas, [[[0]]]) && isLike([spareBytes, spareDiskBytes, lag, newSinceMs], [0]);
+  const hasReports = isLike(workers, sampleWorkerReport);
   const hasSpace =
     hasReports && isLike(health.stuck ?? stuckReport, stuckReport) && isLike(replicaBytes, [0]);
-  if (hasVoters && hasReplicas && hasLinks && hasSpace && isDiskFacts(disk)) return status;
+  if (hasVoters && hasReplicas && hasSpace && isDiskFacts(disk)) return status;
   throw new TrubaError("DATADAMAGED", "a peer's status has a malformed field");
 }
 

@@ -27,7 +27,6 @@ import {
   PeerRefusal,
   type Welcome,
   calleeText,
-  helloVersion,
   wantsOnlyWelcome,
 } from "./messages.ts";
 import { Relay, type RelayedHello } from "./relay.ts";
@@ -165,7 +164,7 @@ export class Peers {
   ): ReturnType<typeof dial> {
     const { node: from, run, clusterId: cluster, clusterName, roster } = this.#events.welcome();
     const { secret = "" } = this.#credentials;
-    const version = helloVersion(this.#events.build, levelOf(roster));
+    const version = { ...this.#events.build, level: levelOf(roster) };
     const hello = { purpose, ...version, cluster, from, run, to, roster: roster.version, secret };
     const member = memberOf(roster, to);
     const callee = member && calleeText(clusterName, member);

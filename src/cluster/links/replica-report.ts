@@ -23,7 +23,7 @@ export interface ReplicaReport {
   readonly partition: number;
   readonly term: number;
   readonly bytes: number;
-  /** The values on its disk. Versions before 0.6.0 do not send it. */
+  /** The values on its disk. */
   readonly valueBytes: number;
   readonly service: (typeof services)[number];
   readonly voters: readonly ReplicaId[];
@@ -55,9 +55,10 @@ export function packReport(report: ReplicaReport): PackedReport {
 export function unpackReport([head, voters, learners, totals]: PackedReport): ReplicaReport {
   const next = readerOf(head);
   const [partition, term, bytes, service] = [next(), next(), next(), services[next()]];
+  const valueBytes = next();
   if (service === undefined || voters === undefined) throw malformed();
   const lead = learners && { learners: unpackLearners(learners), totals: unpackTotals(totals) };
-  return { partition, term, bytes, valueBytes: head?.[4] ?? 0, service, voters, lead };
+  return { partition, term, bytes, valueBytes, service, voters, lead };
 }
 
 function unpackLearners(pairs: readonly number[]): Map<ReplicaId, number> {

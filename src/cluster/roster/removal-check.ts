@@ -3,7 +3,6 @@
  * could keep it from finishing safely is checked before it starts.
  */
 import { TrubaError } from "../../base/errors.ts";
-import { supports } from "../../base/feature-level.ts";
 import { shown } from "../../base/shown-value.ts";
 import { sizeText } from "../../base/size.ts";
 import type { KnownNode, PartitionPlace, Removal } from "../cluster-view.ts";
@@ -11,7 +10,6 @@ import { problemsText } from "./partition-state.ts";
 import {
   type Roster,
   isLeaving,
-  levelOf,
   memberOf,
   targetReplicaCount,
   targetVoterCount,
@@ -20,8 +18,8 @@ import {
 type Candidate = Pick<KnownNode, "node" | "name" | "isUp">;
 
 /**
- * Returns the member's node id. Throws TrubaError NOMEMBER for an unknown name, NOTSUPPORTED before
- * feature level 2, and BADCHANGE for a removal that would lose data, the majority or voters.
+ * Returns the member's node id. Throws TrubaError NOMEMBER for an unknown name, and BADCHANGE for
+ * a removal that would lose data, the majority or voters.
  */
 export function checkRemoval(
   roster: Roster,
@@ -36,11 +34,6 @@ export function checkRemoval(
     throw new TrubaError("NOMEMBER", `no member is named ${shown(name)}; the members are ${names}`);
   }
   if (isLeaving(roster, member.node)) return member.node;
-  // At level 1 the leader may run a version that ignores `leaving` and adds the member back.
-  if (!supports(levelOf(roster), "memberRemoval")) {
-    const text = `removing a member needs feature level 2; upgrade all nodes, then run "truba upgrade finish"`;
-    throw new TrubaError("NOTSUPPORTED", text);
-  }
   if (memberOf(roster, member.node) === undefined)
     throw new TrubaError("BADCHANGE", `${name} has not joined the cluster yet`);
   const next = { ...roster, leaving: [...(roster.leaving ?? []), member.node] };

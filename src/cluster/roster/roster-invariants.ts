@@ -3,7 +3,6 @@
  * before it proposes a roster, and the simulator checks every roster that a node adopts.
  */
 import { assert } from "../../base/assert.ts";
-import { supports } from "../../base/feature-level.ts";
 import type { ReplicaId } from "../../raft/vocabulary.ts";
 import { type Roster, isRemoved, levelOf, memberOf, sourceOf, stayingMembers } from "./roster.ts";
 
@@ -27,9 +26,6 @@ const ofStructure: Invariants<[Roster]> = {
 
   "every member holds every partition until the cluster is spread": ({ members, placement }) =>
     placement !== undefined || members.every(({ replicas }) => !replicas.includes(0)),
-
-  "placement needs feature level 2": (roster) =>
-    roster.placement === undefined || supports(levelOf(roster), "spreadPlacement"),
 
   "a partition drains at most one replica": ({ draining = [] }) =>
     areDistinct(draining.map(({ partition }) => partition)),

@@ -7,7 +7,7 @@
  * from `node.json`. roster-invariants.ts states what must hold.
  */
 import { must } from "../../base/assert.ts";
-import { type Build, buildOf, firstLevel, supports } from "../../base/feature-level.ts";
+import { type Build, buildOf, minLevel } from "../../base/feature-level.ts";
 import { limits } from "../../base/limits.ts";
 import type { Address } from "../../base/network/network.ts";
 import { addressText } from "../../base/network/addresses.ts";
@@ -58,7 +58,7 @@ export interface Roster {
   readonly expected?: number | undefined;
   /** The cluster was restored from a backup, so its documents have authors that no roster lists. */
   readonly wasRestored?: true | undefined;
-  /** Absent if the cluster has never been spread. This and the next two need feature level 2. */
+  /** Absent if the cluster has never been spread. */
   readonly placement?: Placement | undefined;
   /** Replicas to delete once their partition can do without them; at most one per partition. */
   readonly draining?: readonly PartitionReplica[] | undefined;
@@ -93,8 +93,15 @@ export function standaloneRoster(
   return { version: 0, factor, nextReplica: 2, members: [{ ...facts, replicas }], level };
 }
 
+/** An older level counts as raised already, because no replica of this version serves at it. */
 export function levelOf(roster: Roster): number {
-  return roster.level ?? firstLevel;
+  return Math.max(roster.level ?? minLevel, minLevel);
+}
+
+/** The roster that records the raise of an older level; `undefined` if it needs none. */
+export function withServedLevel(roster: Roster): Roster | undefined {
+  const level = levelOf(roster);
+  return level === roster.level ? undefined : { ...roster, level, version: roster.version + 1 };
 }
 
 export function memberOf(roster: Roster, node: number): Member | undefined {
@@ -192,11 +199,8 @@ export function nameConflict(
   const namesake = stayingMemberNamed(roster, name);
   if (namesake === undefined) return undefined;
   const known = addressText(namesake.address);
-  const text = `the cluster has a member named ${name} at ${known}`;
-  if (address === undefined || addressText(address) !== known)
-    return `${text}; to replace it, advertise that address; otherwise choose another --name`;
-  if (supports(levelOf(roster), "memberRemoval")) return undefined;
-  return `${text}, and replacing it needs feature level 2; run "truba upgrade finish", or choose another --name`;
+  if (address !== undefined && addressText(address) === known) return undefined;
+  return `the cluster has a member named ${name} at ${known}; to replace it, advertise that address; otherwise choose another --name`;
 }
 
 /** Preconditions of a roster change that are derived from the statuses of several nodes. */

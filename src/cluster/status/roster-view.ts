@@ -1,17 +1,17 @@
 /** The {@link ClusterView} of a Raft cluster. A standalone node appears as its only member. */
 import { must } from "../../base/assert.ts";
 import { TrubaError, systemErrorCode } from "../../base/errors.ts";
-import { buildOf, supports } from "../../base/feature-level.ts";
+import { buildOf } from "../../base/feature-level.ts";
 import type { Address } from "../../base/network/network.ts";
 import type {
   ClusterHealth,
   ClusterView,
   KnownNode,
+  LevelChange,
   PartitionPlace,
   Placement,
   Removal,
   Replication,
-  Upgrade,
 } from "../cluster-view.ts";
 import { sectionKinds } from "../links/frames.ts";
 import type { MemberChanges } from "../member-changes.ts";
@@ -143,6 +143,7 @@ export class RosterView implements ClusterView {
         maxLevel,
         memory: statuses.last(node)?.memory,
         workers: statuses.last(node)?.workers,
+        newSinceMs: statuses.last(node)?.newSinceMs,
         isSelf,
         isUp,
         role: isUp && leaders.includes(node) ? "leader" : "follower",
@@ -155,6 +156,11 @@ export class RosterView implements ClusterView {
         lag: isSelf ? this.lag : statuses.lag(node, newest),
       };
     });
+  }
+
+  /** Dead members count too, since they could not rejoin. */
+  levelHolders(): KnownNode[] {
+    return this.nodes();
   }
 
   /** Prefers a running node's own report, whose addresses may be newer than the roster's. */
@@ -191,12 +197,8 @@ export class RosterView implements ClusterView {
 
   async setPlacement(placement: Placement): Promise<void> {
     const { node, local } = this.#parts;
-    const changeOf = (roster: Roster): Partial<Roster> | undefined => {
-      if ((roster.placement ?? "full") === placement) return undefined;
-      if (supports(levelOf(roster), "spreadPlacement")) return { placement };
-      const text = `spread placement needs feature level 2; upgrade all nodes, then run "truba upgrade finish"`;
-      throw new TrubaError("NOTSUPPORTED", text);
-    };
+    const changeOf = (roster: Roster): Partial<Roster> | undefined =>
+      (roster.placement ?? "full") === placement ? undefined : { placement };
     if (!local.isAlone) return this.#change(changeOf);
     try {
       if (changeOf(local.roster) !== undefined) node.identity.storePlacement(placement);
@@ -208,7 +210,7 @@ export class RosterView implements ClusterView {
     }
   }
 
-  async agreeOnLevel(upgrade: Upgrade): Promise<void> {
+  async agreeOnLevel(upgrade: LevelChange): Promise<void> {
     if (this.#parts.local.isAlone) return;
     // The check runs against the roster that is being replaced. If a member joins or is rolled back
     // before the commit, the roster changes and the check is repeated.

@@ -102,7 +102,7 @@ export class StatusReporter {
 
   /** Sends only the changed fields, unless the status has gained or lost a field. */
   #send(link: Link, fields: Fields): void {
-    const last = link.abbreviates ? this.#sent.get(link) : undefined;
+    const last = this.#sent.get(link);
     const isChange = last?.size === fields.size && [...last.keys()].every((key) => fields.has(key));
     const sent = [...fields].filter(([name, text]) => !isChange || last.get(name) !== text);
     const body = `{${sent.map(([name, text]) => `"${name}":${text}`).join()}}`;
@@ -124,7 +124,7 @@ export class StatusReporter {
     ]);
   }
 
-  get #voters(): NonNullable<Status["voters"]> {
+  get #voters(): Status["voters"] {
     const { node, duties } = this.#parts;
     return node.raftGroups.map((_, partition) => duties.settledVoters(partition) ?? null);
   }
@@ -149,6 +149,7 @@ export class StatusReporter {
       workers: node.workers.report(statuses.current),
       disk: this.#parts.disks.report,
       couldLead: duties.couldLead,
+      newSinceMs: node.upgrade.newSinceMs,
       replicaBytes: statuses.current.some(({ health }) => health?.stuck !== undefined)
         ? node.partitions.map(diskBytesOf)
         : undefined,

@@ -229,7 +229,6 @@ export class Checkpoints {
   }
 }
 
-/** Versions before 0.6.0 send no body, which counts as 0. */
 function positionIn({ body }: Section): number {
   return Number(body.toString());
 }

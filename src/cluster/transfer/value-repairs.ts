@@ -5,7 +5,7 @@
  *     values (JSON: references of one partition)      values (a block: values/value-block.ts)
  *
  * The block has the requested values in order. After them it repeats, with a length of 0, the
- * references that the replica may be able to supply later. Version 0.6.0 ignores those.
+ * references that the replica may be able to supply later.
  */
 import { must } from "../../base/assert.ts";
 import type { Environment } from "../../base/environment.ts";

@@ -101,11 +101,7 @@ export class MemberLinks implements MemberView {
     if (this.#removed.has(member)) return `${member} was removed from the cluster`;
     this.#removedElsewhere.delete(member);
     if (!link.expectsMember) return undefined;
-    // Version 0.4.0 sends no cluster id. Names can repeat between clusters, but node ids do not.
-    const isOurs =
-      hello.cluster === undefined
-        ? this.#members.some(({ node }) => node === hello.node)
-        : hello.cluster === this.#parts.cluster.id;
+    const isOurs = hello.cluster === this.#parts.cluster.id;
     return isOurs ? undefined : "a node of another cluster is listening at a member's address";
   }
 

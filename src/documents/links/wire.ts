@@ -46,7 +46,7 @@ export interface Hello {
   readonly run: string;
   /** The dialed address as configured; empty from the accepting side. */
   readonly via: string;
-  /** The id of the sender's cluster. Version 0.4.0 sends neither this nor `member`. */
+  /** The id of the sender's cluster. */
   readonly cluster?: string;
   /** The sender's source in that cluster's member list. */
   readonly member?: Source;

@@ -104,12 +104,12 @@ export interface LogDatabase {
   /**
    * Connects to the service and checks it. An empty database is initialized with the cluster
    * `founded`. Resolves with the database's cluster and clock. Rejects with TrubaError BADCONFIG,
-   * DATAVERSION or NOQUORUM. `check` receives the database's cluster before anything is written,
-   * and may throw to reject it.
+   * DATAVERSION or NOQUORUM. `check` receives the database's cluster and the rows of its nodes before
+   * anything is written, and may throw to reject them.
    */
   open(
     founded: DatabaseCluster,
-    check?: (found: DatabaseCluster | undefined) => void,
+    check?: (found: DatabaseCluster | undefined, nodes: readonly NodeRow[]) => void,
   ): Promise<DatabaseCluster & { readonly wallMs: number }>;
   /**
    * Appends and reads in one round trip. Calls must not overlap. Every returned entry is as durable
@@ -120,7 +120,12 @@ export interface LogDatabase {
   onNews(listener: () => void): void;
   /** Writes a node's heartbeat row. Resolves with all rows as they were before the write. */
   beat(node: number, facts: string): Promise<readonly NodeRow[]>;
-  /** Removes a node's row. */
+  /**
+   * Adds a row with a negative id, unless it exists. It looks long dead, so the next heartbeat of
+   * version 0.8.0 deletes it. Heartbeats of this version keep it.
+   */
+  addNote(id: number, facts: string): Promise<void>;
+  /** Removes a row. */
   leave(node: number): Promise<void>;
   /** Closes the connection. Pending and later calls reject. */
   close(): void;

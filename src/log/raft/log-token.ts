@@ -13,8 +13,6 @@
  *     40  u64  … the members, in the order of the counts
  *         u64  … the further numbers: witnesses of earlier versions, then { first entry, term } …
  *
- * Version 0.4.0 skips the further numbers, so it reads tokens with term runs too.
- *
  * A token needs no checksum: the records and manifests that contain it have their own.
  */
 import { readU64, writeU64 } from "../../base/bytes.ts";

@@ -9,11 +9,11 @@
  *     else            encoded as in outcome-codec.ts
  */
 import { must } from "../../base/assert.ts";
-import { supports } from "../../base/feature-level.ts";
 import { limits } from "../../base/limits.ts";
 import { OperationReader } from "../operation.ts";
 import { encodeOutcome, storedOutcome } from "../outcome-codec.ts";
 import { type Outcome, recordStatuses } from "../outcome.ts";
+import { supports } from "../rule-levels.ts";
 
 const recordKind = 0x20;
 const pushedKind = 0x30;
@@ -27,7 +27,7 @@ const pushedAnswer = Buffer.of(pushedKind);
 export const notStored = Buffer.of(tooLargeKind);
 
 /** Encodes the outcome of the operation with the given number. */
-export function encodeStoredOutcome(outcome: Outcome, number: number, level?: number): Buffer {
+export function encodeStoredOutcome(outcome: Outcome, number: number, level: number): Buffer {
   const answer = encodeAny(outcome, number);
   if (answer.length <= limits.requestAnswerMaxBytes) return answer;
   if (outcome.kind !== "group" || !supports(level, "pushEach")) return notStored;

@@ -15,7 +15,6 @@
  */
 import { createHash } from "node:crypto";
 import { TrubaError } from "../../base/errors.ts";
-import { featureLevels, firstLevel } from "../../base/feature-level.ts";
 import { limits } from "../../base/limits.ts";
 import { isUuidV7, parseUuid, uuidBytes, uuidTextBytes, uuidV7Ms } from "../../base/uuid.ts";
 import { canonicalRequestId } from "../../protocol/request-id-spelling.ts";
@@ -144,11 +143,6 @@ export function checkWriteId(id: Buffer): void {
   const ordered = isOrdered(id) ? orderedId.exec(id.toString("latin1")) : null;
   if (ordered === null) checkRequestId(id);
   else if (ordered[1] !== undefined) checkRequestId(id.subarray(id.length - ordered[1].length));
-}
-
-/** The feature level that an operation with this checked id needs. */
-export function levelOfId(id: Buffer | undefined): number {
-  return id !== undefined && isOrdered(id) ? featureLevels.writeOrder : firstLevel;
 }
 
 function isOrdered(id: Buffer): boolean {

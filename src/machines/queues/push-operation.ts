@@ -2,16 +2,9 @@
 import { createHash } from "node:crypto";
 import { must } from "../../base/assert.ts";
 import { TrubaError } from "../../base/errors.ts";
-import { levelOfFeatures } from "../../base/feature-level.ts";
 import { slotOfAscii } from "../../slots/slots.ts";
 import { canonicalInt64 } from "../../protocol/int64.ts";
-import {
-  type PushFields,
-  checkPush,
-  featureOfKey,
-  hasDedupRule,
-  isLongKey,
-} from "../../protocol/push-rules.ts";
+import { type PushFields, checkPush, hasDedupRule, isLongKey } from "../../protocol/push-rules.ts";
 import { taskGroup } from "../../protocol/verbs/queue-fields.ts";
 import { type RequestOf, checkBulkPush } from "../../protocol/verbs/requests.ts";
 import { type Operation, type OperationWriter, operationCodes } from "../operation.ts";
@@ -80,13 +73,6 @@ export function pushOperation(
     slot: slotOfAscii(queue),
     encode,
     dueTasks: delayMs === 0 && atMs === 0 ? { queue, count } : undefined,
-    level: levelOfFeatures(
-      key !== undefined && featureOfKey(key),
-      isLongKey(dedup) && "longKeys",
-      hasRule && "dedupRules",
-      profile !== undefined && "taskProfiles",
-      groups !== undefined && "batchedGroups",
-    ),
   };
 }
 

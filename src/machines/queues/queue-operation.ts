@@ -1,17 +1,15 @@
 /** Converts queue requests to log operations. Checks that need the state run at apply time. */
 import { asBuffer } from "../../base/bytes.ts";
 import { TrubaError } from "../../base/errors.ts";
-import { type Feature, featureLevels } from "../../base/feature-level.ts";
 import { slotOfAscii } from "../../slots/slots.ts";
 import { canonicalInt64 } from "../../protocol/int64.ts";
 import { oneOfText } from "../../protocol/matched-texts.ts";
-import { checkedAt, featureOfKey, isLongKey } from "../../protocol/push-rules.ts";
+import { checkedAt } from "../../protocol/push-rules.ts";
 import { truncateReason } from "../../protocol/reason.ts";
 import { type RequestOf, type VerbOf, targetOf } from "../../protocol/verbs/requests.ts";
 import { listedStates, reportSteps } from "../../protocol/verbs/queue-fields.ts";
-import { levelOfPolicies } from "../../protocol/verbs/queue-policies.ts";
 import { checkedStack } from "../../protocol/stack.ts";
-import { type Operation, type OperationWriter, levelOfCode, operationCodes } from "../operation.ts";
+import { type Operation, type OperationWriter, operationCodes } from "../operation.ts";
 import { type Owner, writeOwner } from "../owner.ts";
 import { popIsolates, popNamed, popOutlasts } from "./operations/pop.ts";
 import { purgeDead, purgeWaitingOnly } from "./operations/sweep.ts";
@@ -146,11 +144,10 @@ export function purgeOperation(
       writer.f64(upTo);
       writer.f64(lastEvent);
     });
-  const operation = named(request.queue, operationCodes.queuePurge, (writer) => {
+  return named(request.queue, operationCodes.queuePurge, (writer) => {
     writer.u8((state === "dead" ? purgeDead : 0) | (keepDelayed ? purgeWaitingOnly : 0));
     writer.f64(upTo);
   });
-  return needingIf(keepDelayed, "taskSelection", operation);
 }
 
 /** `upTo` and `after` have the same meaning as in {@link reviveOperation}. */
@@ -184,14 +181,12 @@ export function reviveOperation(
   const hasTail = after > 0 || key !== undefined;
   const keeps = request.keepDeliveries === true;
   const code = keeps ? operationCodes.queueReviveCounted : operationCodes.queueRevive;
-  const operation = named(queue, code, (writer) => {
+  return named(queue, code, (writer) => {
     writer.f64(task ?? 0);
     writer.f64(upTo);
     if (hasTail) writer.f64(after);
     writeLabel(writer, key);
   });
-  if (keeps) return operation;
-  return needingIf(hasTail, isLongKey(key) ? "longKeys" : "reviveCursor", operation);
 }
 
 /** `next` is the cursor of the search that found the tasks, unless it has ended. */
@@ -210,10 +205,6 @@ export function reviveFoundOperation(
   const { queueReviveFound, queueReviveFoundCounted } = operationCodes;
   const code = keepDeliveries ? queueReviveFoundCounted : queueReviveFound;
   return { code, slot: slotOfAscii(queue), encode };
-}
-
-function needingIf(hasNewField: boolean, feature: Feature, operation: Operation): Operation {
-  return hasNewField ? { ...operation, level: featureLevels[feature] } : operation;
 }
 
 /** Builds an operation from the queue's name and the bytes that `body` writes. */
@@ -250,7 +241,7 @@ function extendOperation(request: RequestOf<"queue.extend">): Operation {
     plain.encode(writer);
     writer.u8(1);
   };
-  return { ...plain, encode, level: featureLevels.isolation };
+  return { ...plain, encode };
 }
 
 function writeDetail(writer: OperationWriter, detail: Buffer): void {
@@ -260,11 +251,10 @@ function writeDetail(writer: OperationWriter, detail: Buffer): void {
 
 function createOperation(request: RequestOf<"queue.create">): Operation {
   const rules = checkedRules(request);
-  const operation = named(request.queue, operationCodes.queueCreate, (writer) => {
+  return named(request.queue, operationCodes.queueCreate, (writer) => {
     writer.u8(request.ifAbsent === true ? 1 : 0);
     rulesLayout.write(writer, rules);
   });
-  return { ...operation, level: levelOfPolicies(request) };
 }
 
 function alterOperation(request: RequestOf<"queue.alter">): Operation {
@@ -277,24 +267,17 @@ function alterOperation(request: RequestOf<"queue.alter">): Operation {
     );
   const rules = checkedRules({ ...request, implementation: implementation ?? "priority" });
   const code = setsPriorities ? operationCodes.queueAlterPriorities : operationCodes.queueAlter;
-  const operation = named(request.queue, code, (writer) => {
+  return named(request.queue, code, (writer) => {
     if (setsPriorities) writer.u8(order === undefined ? 0 : 1);
     changesLayout.write(writer, { changed: request, rules });
   });
-  return { ...operation, level: Math.max(levelOfCode(code), levelOfPolicies(request)) };
 }
 
 function cancelOperation(request: RequestOf<"queue.cancel">): Operation {
   const target = targetOf(request);
-  const operation = named(request.queue, operationCodes.queueCancel, (writer) =>
+  return named(request.queue, operationCodes.queueCancel, (writer) =>
     writeTarget(writer, target, request.state),
   );
-  return needingIf(request.state !== undefined, "taskSelection", needingKey(target, operation));
-}
-
-function needingKey(target: number | string, operation: Operation): Operation {
-  if (typeof target === "number") return operation;
-  return { ...operation, level: featureLevels[featureOfKey(target)] };
 }
 
 function writeTarget(
@@ -317,14 +300,13 @@ function moveOperation(request: RequestOf<"queue.move">): Operation {
     (request.priority === undefined ? 0 : pushPriority) |
     (delayMs === undefined ? 0 : pushDelay) |
     (atMs === 0 ? 0 : pushAt);
-  const operation = named(queue, operationCodes.queueMove, (writer) => {
+  return named(queue, operationCodes.queueMove, (writer) => {
     writer.shortAscii(to);
     writeTarget(writer, target, request.state);
     writer.u8(flags);
     writeInt64(writer, priority);
     writer.f64(timeMs);
   });
-  return needingIf(request.state !== undefined, "taskSelection", needingKey(target, operation));
 }
 
 function ackOperation(request: RequestOf<"queue.ack">): Operation {
@@ -382,11 +364,10 @@ function unstartedOperation(request: RequestOf<"queue.nack">): Operation {
         "BADVALUE",
         `unstarted cannot be combined with ${name}; use uncounted instead`,
       );
-  const operation = onLeases(request, operationCodes.queueNack, (writer) => {
+  return onLeases(request, operationCodes.queueNack, (writer) => {
     writer.u8(nackUnstarted);
     writer.f64(0);
   });
-  return { ...operation, level: featureLevels.recalls };
 }
 
 function nackOperation(request: RequestOf<"queue.nack">): Operation {
@@ -395,7 +376,7 @@ function nackOperation(request: RequestOf<"queue.nack">): Operation {
   const reason =
     request.reason === undefined ? undefined : Buffer.from(truncateReason(request.reason));
   const stack = checkedStack(request);
-  const operation = onLeases(request, operationCodes.queueNack, (writer) => {
+  return onLeases(request, operationCodes.queueNack, (writer) => {
     writer.u8(
       (uncounted === true ? nackUncounted : 0) |
         (dead === true ? nackDead : 0) |
@@ -409,6 +390,4 @@ function nackOperation(request: RequestOf<"queue.nack">): Operation {
     if (stack !== "") writeDetail(writer, Buffer.from(stack));
     if (traits !== undefined) writeDetail(writer, Buffer.from(traits));
   });
-  if (traits !== undefined) return { ...operation, level: featureLevels.taskStops };
-  return needingIf(stack !== "", "errorStacks", operation);
 }

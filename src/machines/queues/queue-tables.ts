@@ -7,7 +7,6 @@
  * a task, and remove it last when removing the task. Then the task hook always sees the state.
  */
 import { assert, must } from "../../base/assert.ts";
-import { supports } from "../../base/feature-level.ts";
 import { limits } from "../../base/limits.ts";
 import type { Steps } from "../../base/time/steps.ts";
 import { CountedMap, type HeapMeter } from "../../state/heap-meter.ts";
@@ -17,6 +16,7 @@ import type { Moment } from "../machine.ts";
 import type { MachineContext } from "../notices.ts";
 import { NumberSet, changeSet, numberSetBytes } from "../number-set.ts";
 import { Holdings } from "../owner.ts";
+import { supports } from "../rule-levels.ts";
 import { SortedRows } from "../sorted-rows.ts";
 import { BundleList } from "./bundle-list.ts";
 import { BundleRows } from "./rows/bundle-row.ts";
@@ -102,7 +102,6 @@ export class QueueTables {
   readonly #totals = [0, 0, 0, 0];
   #latest: QueueState | undefined;
   #loading = false;
-  #roomCheckedMs = 0;
   /** The number of task rows with a profile. Without any, a delivery saves the lookup. */
   #profilesCount = 0;
 
@@ -292,20 +291,10 @@ export class QueueTables {
 
   /** Wakes the queues that may have waited for room. */
   roomChanged(): void {
-    this.#roomCheckedMs = this.#moment.timestamp;
     const mayHaveRules = this.#profilesCount + this.done.byQueue.size > 0;
     for (const queue of this.all)
       if (mayHaveRules || queue.rules.keepValues || queue.rules.keepMs !== null)
         this.#notifyReady(queue);
-  }
-
-  /** At level 4, time alone can let a task's `keepDone` make room, and no deadline marks that. */
-  nextRoomCheck(): number {
-    if (!this.context.pressure.has("refusesResults") || this.hasOwnKeepTimes) return Infinity;
-    for (const queue of this.done.byQueue.keys())
-      if (this.events.pinnedCountOf(queue) > 0 && this.existing(queue)?.count(waiting))
-        return Math.max(this.#moment.timestamp, this.#roomCheckedMs + limits.keptRoomCheckMs);
-    return Infinity;
   }
 
   /** The names of all queues, in byte order. */

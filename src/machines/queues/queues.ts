@@ -309,7 +309,6 @@ export class QueueMachine implements TimedMachine, Holder {
       rates.deadlines.nextDue(),
       this.#tables.breakers.nextDue(this.#moment.timestamp),
       events.nextDue(),
-      this.#tables.nextRoomCheck(),
       this.#tables.deaths.hookDeadlines.first(),
       Math.max(this.#tables.deaths.removals.first(), this.#moment.timestamp),
     );

@@ -12,12 +12,11 @@
 import { isUtf8 } from "node:buffer";
 import { asBuffer } from "../../base/bytes.ts";
 import { TrubaError } from "../../base/errors.ts";
-import { levelOfFeatures } from "../../base/feature-level.ts";
 import { present } from "../../base/present.ts";
 import { shown } from "../../base/shown-value.ts";
 import { parseJson } from "../../patch/json-text.ts";
 import { oneOfText } from "../../protocol/matched-texts.ts";
-import { checkPush, hasProfile, profileIn } from "../../protocol/push-rules.ts";
+import { checkPush, profileIn } from "../../protocol/push-rules.ts";
 import { slotOf } from "../../slots/slots.ts";
 import { tagOfKey } from "../../slots/tags.ts";
 import type { AnyRequest, RequestOf, ResponseOf, VerbOf } from "../../protocol/verbs/requests.ts";
@@ -56,23 +55,8 @@ export function scheduleOperation(asked: Extract<AnyRequest, { verb: ScheduleVer
   return {
     code: codes[verb],
     slot: scheduleSlot(name),
-    level: levelOf(definition ?? name),
     encode: (writer) => writer.bytesOf(body, 0, body.length),
   };
-}
-
-function levelOf(definition: Partial<Definition>): number | undefined {
-  const { workflow, group, everyMs, overlap, fixedTimes, immediately, restart } = definition;
-  return levelOfFeatures(
-    workflow !== undefined && "workflows",
-    group !== undefined && (workflow === undefined ? "scheduleGroups" : "runGroups"),
-    everyMs !== undefined && "scheduleIntervals",
-    definition.aligned !== undefined && "alignedIntervals",
-    overlap !== undefined && "scheduleOverlap",
-    fixedTimes !== undefined && "scheduleFixedTimes",
-    (immediately ?? restart) !== undefined && "scheduleStarts",
-    hasProfile(definition) && "taskProfiles",
-  );
 }
 
 export const stepLayout = struct<ScheduleStep & { version: number; key: Buffer }>({

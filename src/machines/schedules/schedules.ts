@@ -4,7 +4,6 @@
  * version of a schedule, only the first takes effect.
  */
 import { must } from "../../base/assert.ts";
-import { supports } from "../../base/feature-level.ts";
 import { limits } from "../../base/limits.ts";
 import { present } from "../../base/present.ts";
 import type { Steps } from "../../base/time/steps.ts";
@@ -29,6 +28,7 @@ import { detached } from "../owner.ts";
 import { queueOperation } from "../queues/queue-operation.ts";
 import type { QueueMachine } from "../queues/queues.ts";
 import type { TableSlots } from "../row-slots.ts";
+import { supports } from "../rule-levels.ts";
 import { sessionIdText } from "../sessions/session-id.ts";
 import type { SessionMachine } from "../sessions/sessions.ts";
 import type { Start } from "../workflows/workflow-bodies.ts";

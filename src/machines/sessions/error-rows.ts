@@ -7,7 +7,6 @@
  *     key of a row     f64 number of the run, u32 place of the record, or 2^31 + place of the note
  *     body of a row    texts in Latin-1: the JSON up to a stack's frames, NUL and those frames, …
  */
-import { supports } from "../../base/feature-level.ts";
 import { limits } from "../../base/limits.ts";
 import type { Steps } from "../../base/time/steps.ts";
 import type { State } from "../../state/state.ts";
@@ -16,6 +15,7 @@ import { Samples } from "../failures/samples.ts";
 import { TextReader, TextWriter, eachSampleId } from "../failures/text-codec.ts";
 import type { MachineContext } from "../notices.ts";
 import { type SlotByNumber, type TableSlots, inAllPartitions } from "../row-slots.ts";
+import { supports } from "../rule-levels.ts";
 import { PlacedRows } from "./placed-rows.ts";
 
 const tableIds = { rows: 57, samples: 58 };

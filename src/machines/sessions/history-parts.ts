@@ -2,13 +2,13 @@
  * A long history reaches its worker in parts. The delivery has the last records, and the worker
  * reads pages of those before them, unless it has them in memory.
  */
-import { supports } from "../../base/feature-level.ts";
 import { limits } from "../../base/limits.ts";
 import { checksumWithRecord, emptyHistoryChecksum } from "../../protocol/history-checksum.ts";
 import type { RequestOf } from "../../protocol/verbs/requests.ts";
 import { type Value, isReference } from "../../values/reference.ts";
 import { reworded } from "../error-wording.ts";
 import { errorOf } from "../outcome.ts";
+import { supports } from "../rule-levels.ts";
 import { fenced, noSession } from "./session-errors.ts";
 import { parseSessionId, sessionIdText } from "./session-id.ts";
 import type { SessionTables } from "./session-read.ts";

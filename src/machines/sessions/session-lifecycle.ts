@@ -1,5 +1,4 @@
 /** The state transitions of a session. `sessions.ts` decodes operations and checks the epoch. */
-import { supports } from "../../base/feature-level.ts";
 import { limits } from "../../base/limits.ts";
 import { historyCapacity } from "../../protocol/history-limits.ts";
 import type { DeliveredSession, RequestOf } from "../../protocol/verbs/requests.ts";
@@ -7,6 +6,7 @@ import type { Value } from "../../values/reference.ts";
 import type { Moment } from "../machine.ts";
 import type { ErrorOutcome, SessionOutcome, SessionStatus } from "../outcome.ts";
 import { type Owner, detached } from "../owner.ts";
+import { supports } from "../rule-levels.ts";
 import { eventSummary } from "./event-summary.ts";
 import { countingRecord, tailOf } from "./history-parts.ts";
 import { laneName } from "./lanes.ts";

@@ -2,9 +2,9 @@
  * Decides which sessions run alone, as `queues/operations/attempts.ts` does for tasks. A loss is a
  * delivery that ends without a word from its owner. Needs feature level 4.
  */
-import { supports } from "../../base/feature-level.ts";
 import { limits } from "../../base/limits.ts";
 import { workerLost } from "../../protocol/reason.ts";
+import { supports } from "../rule-levels.ts";
 import type { SessionTables } from "./session-read.ts";
 import type { SessionRow } from "./session-row.ts";
 

@@ -16,13 +16,13 @@
  *
  * From feature level 4 on, a new reason and stack go to `failure-rows.ts` instead.
  */
-import { supports } from "../../base/feature-level.ts";
 import type { WaitingSignal } from "../../protocol/verbs/requests.ts";
 import type { State } from "../../state/state.ts";
 import { type Value, ownedValue } from "../../values/reference.ts";
 import { FailureRows } from "../failures/failure-rows.ts";
 import type { MachineContext } from "../notices.ts";
 import type { SlotByNumber, TableSlots } from "../row-slots.ts";
+import { supports } from "../rule-levels.ts";
 import { PlacedRows } from "./placed-rows.ts";
 import { sessionIdText } from "./session-id.ts";
 import { SessionRecords, sessionReferences } from "./session-records.ts";

@@ -27,7 +27,6 @@
 import { assert } from "../../base/assert.ts";
 import { asBuffer } from "../../base/bytes.ts";
 import { TrubaError } from "../../base/errors.ts";
-import { featureLevels } from "../../base/feature-level.ts";
 import { slotOf } from "../../slots/slots.ts";
 import { truncateReason } from "../../protocol/reason.ts";
 import type { RequestOf, SessionHandle, VerbOf } from "../../protocol/verbs/requests.ts";
@@ -99,8 +98,7 @@ export function giveBackOperation({ session, epoch }: SessionHandle): Operation 
 
 function touchOperation(request: RequestOf<"session.touch">): Operation {
   if (request.begin !== true) return held(operationCodes.sessionTouch, request);
-  const operation = held(operationCodes.sessionTouch, request, (writer) => writer.u8(1));
-  return { ...operation, level: featureLevels.isolation };
+  return held(operationCodes.sessionTouch, request, (writer) => writer.u8(1));
 }
 
 function storeOperation(request: RequestOf<"session.store">): Operation {
@@ -205,7 +203,6 @@ function turnOperation(request: RequestOf<"session.turn">): Operation {
   return {
     ...operation,
     growth: turn.records.length === 0 ? 0 : undefined,
-    level: turn.stack ? featureLevels.errorStacks : undefined,
   };
 }
 

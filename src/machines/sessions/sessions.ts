@@ -12,7 +12,6 @@
  * `session-operation.ts` for the operations.
  */
 import { must } from "../../base/assert.ts";
-import { supports } from "../../base/feature-level.ts";
 import { limits } from "../../base/limits.ts";
 import type { Steps } from "../../base/time/steps.ts";
 import type { DeliveredSession, RequestOf, ResponseOf } from "../../protocol/verbs/requests.ts";
@@ -32,6 +31,7 @@ import {
   reservationFor,
 } from "../owner.ts";
 import type { RowSlot, TableSlots } from "../row-slots.ts";
+import { supports } from "../rule-levels.ts";
 import { ErrorRows } from "./error-rows.ts";
 import { KindRows, kindsLayout } from "./kind-rows.ts";
 import type { KindSettings } from "./kinds.ts";

@@ -6,7 +6,6 @@
  * their events were dropped, since a reader may still show those.
  */
 import { must } from "../../base/assert.ts";
-import { supports } from "../../base/feature-level.ts";
 import { limits } from "../../base/limits.ts";
 import type { RequestOf, ResponseOf } from "../../protocol/verbs/requests.ts";
 import { callOfKey, labelOfCall } from "../../protocol/workflow-history.ts";
@@ -15,6 +14,7 @@ import type { State } from "../../state/state.ts";
 import type { AnswerValues } from "../../values/answer-values.ts";
 import type { MachineContext } from "../notices.ts";
 import type { TableSlots } from "../row-slots.ts";
+import { supports } from "../rule-levels.ts";
 import { OutputBases } from "./output-bases.ts";
 import type { SentEvent, SentOutput } from "./output-operation.ts";
 import {

@@ -31,7 +31,7 @@ import { checkedEvents } from "./recorded-events.ts";
 import { type RunName, noRun } from "./run-errors.ts";
 import { type FoundRuns, cursorOf, findRuns } from "./run-list.ts";
 import { type RunRow, obstacleOf } from "./run-row.ts";
-import { type RunTables, findRun, hasFeature, nameOf, sessionOf } from "./run-tables.ts";
+import { type RunTables, findRun, nameOf, sessionOf } from "./run-tables.ts";
 import type { RunTurns } from "./run-turns.ts";
 import { HistoryReads } from "./shown/history-reads.ts";
 
@@ -231,8 +231,7 @@ export class RunReads {
 
   #failedCalls(run: RunRow): string[] {
     const tables = this.#tables;
-    if (run.state !== "failed" || run.cancelRequested || !hasFeature(tables, "exactRetry"))
-      return [];
+    if (run.state !== "failed" || run.cancelRequested) return [];
     const labels = this.histories.memo(run, "failedCalls", () => {
       const outline = this.histories.withMaps(run)?.outline();
       const states = RunCallStates.of(tables, run, outline && checkedEvents(outline, true));

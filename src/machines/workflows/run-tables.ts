@@ -1,6 +1,6 @@
 /** The tables of workflows and runs, and the lookups that span them. */
 import { must } from "../../base/assert.ts";
-import { type Feature, supports } from "../../base/feature-level.ts";
+import { type Rule, supports } from "../rule-levels.ts";
 import type { SessionTables } from "../sessions/session-read.ts";
 import type { SessionRow } from "../sessions/session-row.ts";
 import type { CarriedParts } from "./carried-parts.ts";
@@ -54,6 +54,6 @@ export function isFull({ sessions }: RunTables): boolean {
   return sessions.context.pressure.has("refusesData");
 }
 
-export function hasFeature({ sessions }: RunTables, feature: Feature): boolean {
-  return supports(sessions.context.level(), feature);
+export function hasFeature({ sessions }: RunTables, rule: Rule): boolean {
+  return supports(sessions.context.level(), rule);
 }

@@ -1,7 +1,6 @@
 /** Converts a worker's turn to an operation, and checks the JSON in its fields. */
 import { asBuffer } from "../../base/bytes.ts";
 import { TrubaError } from "../../base/errors.ts";
-import { levelOfFeatures } from "../../base/feature-level.ts";
 import type { Json } from "../../base/json.ts";
 import { limits } from "../../base/limits.ts";
 import { parseJson } from "../../patch/json-text.ts";
@@ -59,14 +58,6 @@ export function turnOperation(request: RequestOf<"workflow.turn">): Operation {
     code: operationCodes.workflowTurn,
     slot: slotOf(tag),
     growth: records.length === 0 && data === undefined && turn.output === undefined ? 0 : undefined,
-    level: levelOfFeatures(
-      turn.running !== "" && "runningSteps",
-      turn.handled.length > 0 && "handledChildren",
-      turn.output !== undefined && "runEvents",
-      turn.replies !== "" && "questions",
-      turn.needsRules3 && "runRules3",
-      turn.attempts !== undefined && "maps",
-    ),
     encode: (writer) => runTurnLayout.write(writer, { number, tag, epoch, turn }),
   };
 }

@@ -204,13 +204,6 @@ export const receiptLayout = struct<Receipt>({
   untilMs: f64,
 });
 
-export function isTimed({
-  delayMs = 0,
-  timeoutMs = 0,
-}: Partial<Pick<Start, "delayMs" | "timeoutMs">>): boolean {
-  return delayMs + timeoutMs > 0;
-}
-
 /** The pending signal that an operation of this moment adds. */
 export function receivedSignal({ name, data }: SentSignal, { timestamp }: Moment): NewSignal {
   return { type: "signal", name, atMs: timestamp, ...present({ data }) };

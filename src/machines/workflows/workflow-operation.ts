@@ -3,7 +3,7 @@ import { must } from "../../base/assert.ts";
 import { asBuffer } from "../../base/bytes.ts";
 import { checksum } from "../../base/checksum.ts";
 import { TrubaError } from "../../base/errors.ts";
-import { levelOfFeatures } from "../../base/feature-level.ts";
+import { minLevel } from "../../base/feature-level.ts";
 import { present } from "../../base/present.ts";
 import { shown } from "../../base/shown-value.ts";
 import { canonicalText } from "../../patch/canonical.ts";
@@ -22,7 +22,6 @@ import { slotOfRun } from "./run-row.ts";
 import { checkedJson, failOperation, turnOperation } from "./run-turn-operation.ts";
 import {
   type Start,
-  isTimed,
   definitionLayout,
   gracesLayout,
   label,
@@ -32,7 +31,7 @@ import {
   signalOrStartLayout,
   startLayout,
 } from "./workflow-bodies.ts";
-import { defaultKeepBytes, defaultsAt } from "./workflow-rows.ts";
+import { defaultsAt } from "./workflow-rows.ts";
 
 type WorkflowVerb = VerbOf<"workflow">;
 
@@ -44,7 +43,7 @@ const namedCodes = {
 /** `tag` is used for a run without an id. Throws TrubaError for an invalid request or a read. */
 export function workflowOperation(
   asked: Extract<AnyRequest, { verb: WorkflowVerb }>,
-  context: { readonly tag: string; readonly cluster?: { level(): number } },
+  context: { readonly tag: string },
 ): Operation {
   switch (asked.verb) {
     case "workflow.turn":
@@ -56,8 +55,7 @@ export function workflowOperation(
       const { workflow, version, delayMs } = start;
       const dueRun =
         delayMs > 0 || start.isGrouped ? undefined : { kind: kindOfWorkflow(workflow), version };
-      const level = levelOfFeatures(isTimed(start) && "timedRuns", start.isGrouped && "runGroups");
-      return { code: operationCodes.workflowStart, slot, level, dueRun, encode };
+      return { code: operationCodes.workflowStart, slot, dueRun, encode };
     }
     case "workflow.signal":
       return signalOperation(asked.request);
@@ -73,8 +71,7 @@ export function workflowOperation(
         runNameLayout.write(writer, name);
         if (isForced) writer.u8(1);
       };
-      const level = levelOfFeatures(isForced && "retryCheck");
-      return { code: namedCodes[asked.verb], slot: slotOfRun(name.id), level, encode };
+      return { code: namedCodes[asked.verb], slot: slotOfRun(name.id), encode };
     }
     case "workflow.carry":
       return carryOperation(asked.request);
@@ -95,7 +92,7 @@ export function workflowOperation(
     case "workflow.receipt":
       return receiptOperation(asked.request);
     case "workflow.define":
-      return defineOperation(asked.request, context.cluster?.level());
+      return defineOperation(asked.request);
     case "workflow.emit":
       throw new TrubaError("NOTSUPPORTED", "workflow.emit is one operation for each partition");
     case "workflow.get":
@@ -193,11 +190,7 @@ function cancelOperation(request: RequestOf<"workflow.cancel">): Operation {
     runNameLayout.write(writer, request);
     gracesLayout.write(writer, present({ maxMs, defaultMs }));
   };
-  const level = levelOfFeatures(
-    maxMs !== undefined && "scopes",
-    defaultMs !== undefined && "boundedCancel",
-  );
-  return { code: operationCodes.workflowCancel, slot: slotOfRun(request.id), level, encode };
+  return { code: operationCodes.workflowCancel, slot: slotOfRun(request.id), encode };
 }
 
 function signalOperation(request: RequestOf<"workflow.signal">): Operation {
@@ -270,18 +263,13 @@ function receiptOperation(request: RequestOf<"workflow.receipt">): Operation {
 }
 
 /** Each partition stores all workflows, so the operation must be sent to every partition. */
-function defineOperation(request: RequestOf<"workflow.define">, clusterLevel?: number): Operation {
+function defineOperation(request: RequestOf<"workflow.define">): Operation {
   const { workflow, alter, ...given } = request;
   const definition = {
     workflow,
     alters: alter === true,
-    settings: { ...defaultsAt(clusterLevel), ...present(given) },
+    settings: { ...defaultsAt(minLevel), ...present(given) },
   };
   const encode = (writer: OperationWriter): void => definitionLayout.write(writer, definition);
-  const level = levelOfFeatures(
-    given.eventsBytes !== undefined && "runEvents",
-    (given.keepFailedMs ?? given.keepFailedCount) !== undefined && "keepFailed",
-    definition.settings.keepBytes === defaultKeepBytes && "keptHistories",
-  );
-  return { code: operationCodes.workflowDefine, slot: 0, level, encode };
+  return { code: operationCodes.workflowDefine, slot: 0, encode };
 }

@@ -7,7 +7,6 @@
  *
  * The part in brackets needs feature level 3. The later settings are in `workflow-bodies.ts`.
  */
-import { supports } from "../../base/feature-level.ts";
 import { limits } from "../../base/limits.ts";
 import { kindOfWorkflow, workflowOfKind } from "../../protocol/workflow-names.ts";
 import type { WorkflowSettings } from "../../protocol/results/workflow-results.ts";
@@ -18,6 +17,7 @@ import type { Table } from "../../state/table.ts";
 import { decode, encode } from "../layout.ts";
 import type { Outcome } from "../outcome.ts";
 import { type TableSlots, sharedSettings } from "../row-slots.ts";
+import { supports } from "../rule-levels.ts";
 import { kindOfClient } from "../sessions/kinds.ts";
 import type { SessionTables } from "../sessions/session-read.ts";
 import { laterSettingsLayout } from "./workflow-bodies.ts";
@@ -29,7 +29,7 @@ const keyBytes = 4;
 export const defaultKeepBytes = -1;
 
 /** The settings that a definition stores at this feature level, unless it has its own. */
-export function defaultsAt(level: number | undefined): WorkflowSettings {
+export function defaultsAt(level: number): WorkflowSettings {
   return supports(level, "keptHistories")
     ? { ...workflowDefaults, keepBytes: defaultKeepBytes }
     : workflowDefaults;

@@ -1,6 +1,5 @@
 /** The refusals that keep two writers apart, with their remedies. */
 import { TrubaError, systemErrorCode } from "../../base/errors.ts";
-import { isError } from "../../base/realm.ts";
 import { shellWord } from "../../base/shell-word.ts";
 import type { PieceHeader } from "./archive-format.ts";
 import { stateName } from "./archive-state.ts";
@@ -115,7 +114,7 @@ export function ignoresCondition(url: string): TrubaError {
 /** Whether an error comes from the store or the disk, and not from a bug. */
 export function isOperational(error: unknown): boolean {
   // Node has no name for some errors of the system, such as an exceeded quota.
-  if (isError(error) && "syscall" in error) return true;
+  if (Error.isError(error) && "syscall" in error) return true;
   return error instanceof TrubaError || /^E[A-Z]+$/.test(systemErrorCode(error) ?? "");
 }
 

@@ -13,12 +13,10 @@
  *       values     format 2: a block of the value stream (values/value-block.ts)
  *     trailer      JSON: {@link BackupTrailer}; nothing follows
  *
- * Data below feature level 3 is written in format 1, so that a rollback can restore it.
  */
 import { createHash } from "node:crypto";
 import { checksum, checksumNext } from "../../base/checksum.ts";
 import { TrubaError } from "../../base/errors.ts";
-import { supports } from "../../base/feature-level.ts";
 import { limits } from "../../base/limits.ts";
 import type { InboxPush } from "../../log/database/inbox.ts";
 import type { ExportedPartition } from "../../partition/exported-partition.ts";
@@ -113,10 +111,7 @@ export async function* encodeBackup(
 ): AsyncGenerator<Buffer, void, void> {
   const start = Buffer.alloc(startBytes);
   backupMagic.copy(start);
-  start.writeUInt32LE(
-    supports(header.level, "valuesOnDisk") ? backupFormat : 1,
-    backupMagic.length,
-  );
+  start.writeUInt32LE(backupFormat, backupMagic.length);
   const hash = new BackupHash(start);
   const hashed = (record: BackupRecord): Buffer[] => {
     hash.add(record);

@@ -5,7 +5,6 @@
  * the replica fails the backup.
  */
 import { must } from "../../base/assert.ts";
-import { isError } from "../../base/realm.ts";
 import { delay } from "../../base/time/clock.ts";
 import type { Environment } from "../../base/environment.ts";
 import { TrubaError, errorText } from "../../base/errors.ts";
@@ -76,7 +75,7 @@ export class CutCollector {
   async readable(id: number, given: Cut): Promise<Cut> {
     if (!this.#node.peers.directory.forwards) return given;
     const [first] = given.files;
-    const isGone = first && isError(await given.read(first.name, 0, 0).catch(failureOf));
+    const isGone = first && Error.isError(await given.read(first.name, 0, 0).catch(failureOf));
     if (isGone) given.release();
     const cut = isGone ? must((await this.cut([id]))[0]) : given;
     const failed = (error: unknown): never => {

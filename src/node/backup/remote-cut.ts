@@ -73,7 +73,6 @@ export async function fetchCuts(link: Link, host: string, ids: readonly number[]
           ask(sectionKinds.piece, { partition, name, offset, length }),
         valueBytes,
         async *values() {
-          // A host of 0.5.0 has none, and does not know the request.
           if (valueBytes === 0) return;
           for (;;) {
             const block = await ask(sectionKinds.values, partition);

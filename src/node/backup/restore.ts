@@ -20,7 +20,7 @@ import {
   type StoredIdentity,
   beginRestore,
   finishRestore,
-  formatOfLevel,
+  identityFormat,
   randomName,
 } from "../identity/identity.ts";
 import { firstReplicationFactor } from "../identity/replication-factor.ts";
@@ -189,7 +189,7 @@ async function restore(
 function newIdentity({ random }: Environment, header: BackupHeader): StoredIdentity {
   const { clusterName, partitions, replicationFactor } = header;
   return {
-    format: formatOfLevel(header.level),
+    format: identityFormat,
     // A new id prevents nodes of the old cluster from joining.
     clusterId: randomHex(random, 16),
     clusterName,

@@ -4,6 +4,7 @@
  */
 import { must } from "../../base/assert.ts";
 import { TrubaError } from "../../base/errors.ts";
+import { minLevel } from "../../base/feature-level.ts";
 import type { FileHandle, FileSystem } from "../../base/files/file-system.ts";
 import type { InboxPush } from "../../log/database/inbox.ts";
 import {
@@ -13,6 +14,8 @@ import {
   levelOfOperation,
 } from "../../machines/operation.ts";
 import { reworded } from "../../machines/error-wording.ts";
+import { levelOperation } from "../../machines/members/level.ts";
+import type { Outcome } from "../../machines/outcome.ts";
 import type { OfflinePartition } from "../../partition/offline-partition.ts";
 import { partitionOfSlot } from "../../slots/slots.ts";
 import { operationOfPush } from "../database/inbox-row.ts";
@@ -92,20 +95,27 @@ export class RestoredInbox {
   }
 }
 
-function push({ stack, moment }: OfflinePartition, row: InboxPush): Refusal | undefined {
+function push(partition: OfflinePartition, row: InboxPush): Refusal | undefined {
+  const { stack } = partition;
   const operation = operationOrRefusal(row);
   if (!("slot" in operation)) return operation;
+  // The first start would raise an older level too.
+  if (stack.level.current < minLevel) apply(partition, levelOperation(minLevel));
   if (levelOfOperation(operation) > stack.level.current)
     return {
       code: "NOTSUPPORTED",
       text: `${row.verb} needs a higher feature level than the backup's`,
     };
+  const outcome = apply(partition, operation);
+  return outcome.kind === "error" ? reworded(outcome) : undefined;
+}
+
+function apply({ stack, moment }: OfflinePartition, operation: Operation): Outcome {
   const writer = new OperationWriter();
   writer.write(operation, undefined);
   const reader = new OperationReader();
   reader.open(writer.take(), 0);
-  const outcome = stack.apply(reader, moment);
-  return outcome.kind === "error" ? reworded(outcome) : undefined;
+  return stack.apply(reader, moment);
 }
 
 function operationOrRefusal(row: InboxPush): Operation | Refusal {

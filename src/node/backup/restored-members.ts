@@ -7,7 +7,7 @@
 import { createHash } from "node:crypto";
 import { must } from "../../base/assert.ts";
 import { TrubaError } from "../../base/errors.ts";
-import { featureLevels } from "../../base/feature-level.ts";
+import { minLevel } from "../../base/feature-level.ts";
 import { limits } from "../../base/limits.ts";
 import type { Random } from "../../base/random.ts";
 import { shown } from "../../base/shown-value.ts";
@@ -63,8 +63,8 @@ export class MemberShare {
 
   /** `settings` holds the new cluster's partition count. */
   constructor(given: NewMembers, settings: ClusterSettings, backupLevel: number) {
-    // A higher level would lock out the version that was backed up.
-    const level = Math.max(backupLevel, featureLevels.spreadPlacement);
+    // A higher level would lock out the previous release.
+    const level = Math.max(backupLevel, minLevel);
     const { replica } = soleReplica.bootstrap;
     const sorted = given.list.toSorted((a, b) => (a.name < b.name ? -1 : 1));
     const members = sorted.map(({ name, address }, order): Member => ({

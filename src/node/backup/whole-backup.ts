@@ -50,8 +50,7 @@ export async function* checkedBackup(
       yield chunk;
     }
   } catch (error) {
-    // A node reports missing values after the trailer, but version 0.6.0 does not. So the bytes
-    // decide.
+    // A node reports missing values after the trailer, and `end` then names them.
     if (!reader.lacksValues) throw error;
   }
   reader.end();

@@ -3,7 +3,7 @@ import { must } from "../../base/assert.ts";
 import { delay } from "../../base/time/clock.ts";
 import type { Environment } from "../../base/environment.ts";
 import { TrubaError, asError } from "../../base/errors.ts";
-import type { Build } from "../../base/feature-level.ts";
+import { type Build, minLevel, minVersion } from "../../base/feature-level.ts";
 import { limits } from "../../base/limits.ts";
 import { nodeStoppedText } from "../../base/routine-warnings.ts";
 import type { DatabaseState, KnownNode, MemoryReport } from "../../cluster/cluster-view.ts";
@@ -21,11 +21,13 @@ import { InboxReader } from "./inbox-reader.ts";
 import { LostWrites } from "./lost-writes.ts";
 import { DatabaseCheckpoints, finishUploads } from "./database-checkpoints.ts";
 import { type DatabaseNodeFacts, DatabaseNodes } from "./database-nodes.ts";
+import { DatabaseNote } from "./database-note.ts";
 import type { OpenedDatabase } from "./database-start.ts";
 
 /** The parts of the node that the engine uses. */
 export interface DatabaseHost {
   readonly build: Build;
+  hasOldProcesses(): boolean;
   readonly memory: { readonly report: MemoryReport | undefined };
   readonly workers: WorkerLists;
   readonly logClock: LogClock;
@@ -40,8 +42,11 @@ type Addresses = Pick<KnownNode, "address" | "http">;
 const noDocuments =
   "documents are stored only on this node's disk, not in the database; to accept that, set `documents: {keep: disk}` in truba.yaml or in the options of open()";
 
+const previousBuild: Build = { version: minVersion, maxLevel: minLevel };
+
 export class DatabaseEngine implements Engine {
   readonly view: DatabaseNodes;
+  readonly upgradeNote: DatabaseNote;
   readonly watch: DatabaseNodes;
   readonly isAlone = false;
   readonly isMember = false;
@@ -91,10 +96,13 @@ export class DatabaseEngine implements Engine {
         must(this.#lost[log]).fetched(entry, isOwn);
       },
     });
+    this.upgradeNote = new DatabaseNote(database, host.build.maxLevel);
     this.view = new DatabaseNodes({
       ...shared,
+      note: this.upgradeNote,
       deadAfterMs,
-      level: () => Math.max(opened.level, ...replicas().partitions.map(({ level }) => level)),
+      level: () =>
+        Math.max(minLevel, opened.level, ...replicas().partitions.map(({ level }) => level)),
       partitions: () => replicas().partitions,
       facts: () => this.#facts(),
       workers: host.workers,
@@ -232,7 +240,8 @@ export class DatabaseEngine implements Engine {
       adrift === undefined ? must(this.#host.replicas().partitions[id]).position : 0;
     return {
       ...this.#addresses,
-      ...this.#host.build,
+      // An old process of a shared directory could take this node over.
+      ...(this.#host.hasOldProcesses() ? previousBuild : this.#host.build),
       memory: this.#host.memory.report,
       name: this.#opened.identity.name,
       source: this.#opened.identity.source,

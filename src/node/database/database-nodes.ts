@@ -8,8 +8,8 @@ import type {
   ClusterView,
   DatabaseState,
   KnownNode,
+  LevelChange,
   PartitionPlace,
-  Upgrade,
 } from "../../cluster/cluster-view.ts";
 import { bytesOf, totalsOf } from "../../cluster/partition-totals.ts";
 import { checkUpgrade } from "../../cluster/roster/upgrade-check.ts";
@@ -17,6 +17,7 @@ import type { LogDatabase, NodeRow } from "../../log/database/log-database.ts";
 import type { Partition } from "../../partition/partition.ts";
 import type { NodeWatch } from "../../partition/failure-detector.ts";
 import type { WorkerLists } from "../worker-lists.ts";
+import type { DatabaseNote } from "./database-note.ts";
 
 /** The content of a row, as JSON. */
 export interface DatabaseNodeFacts
@@ -29,7 +30,7 @@ export interface DatabaseNodeFacts
   readonly startedMs: number;
   /** Set while the node catches up: its position in each log, or 0 while loading the checkpoint. */
   readonly reached?: readonly number[] | undefined;
-  /** By log; see `DatabaseValues.oldestNeeded`. Absent before version 0.6.0. */
+  /** By log; see `DatabaseValues.oldestNeeded`. */
   readonly needed?: readonly (number | null)[] | undefined;
 }
 
@@ -40,6 +41,7 @@ interface DatabaseNodesParts {
   readonly node: number;
   readonly deadAfterMs: number;
   readonly workers: WorkerLists;
+  readonly note: DatabaseNote;
   level(): number;
   partitions(): readonly Partition[];
   facts(): DatabaseNodeFacts;
@@ -136,9 +138,7 @@ export class DatabaseNodes implements ClusterView, NodeWatch {
     return this.#others.some((other) => other.node === node && other.ageMs <= storeAnswerMaxMs);
   }
 
-  /**
-   * Whether a node that is catching up is below this position. Older versions count as position 0.
-   */
+  /** Whether a node that is catching up is below this position. */
   isAnyBelow(log: number, position: number): boolean {
     return this.#others.some(
       (other) =>
@@ -186,6 +186,11 @@ export class DatabaseNodes implements ClusterView, NodeWatch {
     return { ...facts, ...buildOf(facts), source, address, http, isSelf, isUp, votes: false };
   }
 
+  /** A dead instance does not count: one that stops leaves no row either. */
+  levelHolders(): readonly KnownNode[] {
+    return this.nodes().filter(({ node, isSelf }) => !isSelf && this.mayBeRunning(node));
+  }
+
   holders(): readonly KnownNode[] {
     return this.nodes().filter(({ isSelf }) => isSelf);
   }
@@ -220,14 +225,18 @@ export class DatabaseNodes implements ClusterView, NodeWatch {
     return Promise.reject(new TrubaError("BADVALUE", text));
   }
 
-  async agreeOnLevel(upgrade: Upgrade): Promise<void> {
+  async agreeOnLevel(upgrade: LevelChange): Promise<void> {
     if (this.level >= upgrade.level) return;
     if (!(await this.maybeReadAgain()))
       throw new TrubaError(
         "NOQUORUM",
         `cannot read the list of instances from ${this.#parts.database.name}`,
       );
-    checkUpgrade(this.nodes(), upgrade);
+    const holders = new Set(this.levelHolders().map(({ node }) => node));
+    const candidates = this.nodes().map((known) =>
+      holders.has(known.node) ? known : Object.assign(known, { maxLevel: upgrade.level }),
+    );
+    checkUpgrade(candidates, upgrade);
   }
 
   /** A heartbeat in flight may have read the rows before another instance started. */
@@ -249,9 +258,12 @@ export class DatabaseNodes implements ClusterView, NodeWatch {
   }
 
   #read(rows: readonly NodeRow[], askedMs: number): void {
-    const members = rows.map(({ facts, ...row }): Member =>
-      Object.assign(JSON.parse(facts) as DatabaseNodeFacts, row),
-    );
+    this.#parts.note.read(rows.filter(({ node }) => node < 0));
+    const members = rows
+      .filter(({ node }) => node >= 0)
+      .map(({ facts, ...row }): Member =>
+        Object.assign(JSON.parse(facts) as DatabaseNodeFacts, row),
+      );
     this.#others = members.filter(({ node }) => node !== this.#parts.node);
     if (askedMs - this.#readAtMs > overdueMs) this.#steadySinceMs = askedMs;
     this.#readAtMs = askedMs;

@@ -8,12 +8,12 @@ import type { LogDatabase, DatabaseCluster } from "../../log/database/log-databa
 import {
   type BootstrapOptions,
   type StoredIdentity,
-  formatOfLevel,
   identityDefaults,
   isConfirmed,
   readOrMakeIdentity,
 } from "../identity/identity.ts";
 import { DatabaseClock } from "./database-clock.ts";
+import { outwaitKilled, refuseOldInstances } from "./old-instances.ts";
 
 export interface DatabaseOptions {
   /** The node takes ownership of these connections and closes them. */
@@ -66,7 +66,16 @@ export async function openDatabase(
     partitions: options.partitions ?? identityDefaults.partitions,
     level: options.maxLevel,
   };
-  const { wallMs, level = firstLevel, ...cluster } = await database.open(founded, check);
+  const {
+    wallMs,
+    level = firstLevel,
+    ...cluster
+  } = await outwaitKilled(environment.clock, () =>
+    database.open(founded, (found, nodes) => {
+      check(found);
+      refuseOldInstances(nodes, database.name);
+    }),
+  );
   // Check again, because another node may have created the cluster meanwhile.
   check(cluster);
   warnOfClock(environment, wallMs);
@@ -75,7 +84,6 @@ export async function openDatabase(
     known ??
     (await readOrMakeIdentity(environment, path, options, {
       ...cluster,
-      format: formatOfLevel(level),
       log: "store",
     }));
   return { ...log, identity, clock, level };

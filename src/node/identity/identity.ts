@@ -15,7 +15,7 @@ import { must } from "../../base/assert.ts";
 import { checksum } from "../../base/checksum.ts";
 import type { Environment } from "../../base/environment.ts";
 import { TrubaError, systemErrorCode } from "../../base/errors.ts";
-import { featureLevels, firstLevel, maxLevel, supports } from "../../base/feature-level.ts";
+import { maxLevel } from "../../base/feature-level.ts";
 import type { FileHandle, FileSystem } from "../../base/files/file-system.ts";
 import { bareText } from "../../base/files/user-text.ts";
 import { limits } from "../../base/limits.ts";
@@ -37,8 +37,8 @@ import {
 
 interface IdentityFacts {
   /**
-   * 2 while `restoreId` is set, so that version 0.5.0 does not start on the directory. Otherwise 3
-   * from feature level 4 on, so that version 0.6.0 stops before it touches the log.
+   * 2 while `restoreId` is set, so that version 0.5.0 does not start on the directory. Otherwise
+   * {@link identityFormat}, or 1 until this version has opened the directory.
    */
   readonly format: 1 | 2 | 3;
   readonly clusterId: string;
@@ -81,7 +81,7 @@ export type StoredIdentity = IdentityFacts &
     readonly formerCluster?: FormerCluster;
   };
 
-export interface Identity extends IdentityFacts {
+export interface Identity extends Omit<IdentityFacts, "format"> {
   readonly replicationFactor: ReplicationFactor;
   /** Applies only while the node is standalone. See {@link StoredPlacement}. */
   readonly placement: Placement | undefined;
@@ -93,18 +93,9 @@ export interface Identity extends IdentityFacts {
   storeMembership(membership: ClusterMembership): void;
   /** Durable on return. Throws system errors. */
   storeFormerCluster(formerCluster: FormerCluster): void;
-  /** Durable on return. Throws system errors. */
-  storeFormat(format: IdentityFacts["format"]): void;
 }
 
-export function formatOfLevel(level: number | undefined): 1 | 3 {
-  return supports(level, "claimsOnly") ? 3 : 1;
-}
-
-/** The feature level that the data has at least, even if its log does not say so yet. */
-export function levelOfFormat({ format }: IdentityFacts): number {
-  return format === 3 ? featureLevels.claimsOnly : firstLevel;
-}
+export const identityFormat = 3;
 
 /** Settings for a new data directory. On later starts they must match or be omitted. */
 export interface BootstrapOptions {
@@ -113,9 +104,7 @@ export interface BootstrapOptions {
   readonly partitions?: number | undefined;
   readonly replicationFactor?: number | undefined;
   readonly placement?: Placement | undefined;
-  /**
-   * Lowers the highest supported feature level. The simulator uses it to act as an older version.
-   */
+  /** For tests: with `minLevel`, the node acts as the previous release. */
   readonly maxLevel?: number | undefined;
 }
 
@@ -138,7 +127,7 @@ export async function readOrMakeIdentity(
   if (begun === undefined) warnOfUnrelatedFiles(environment, directory);
   const level = options.maxLevel ?? maxLevel;
   const identity: StoredIdentity = {
-    format: formatOfLevel(level),
+    format: identityFormat,
     clusterId: (begun?.membership ? undefined : begun?.clusterId) ?? randomHex(random, 16),
     clusterName: options.clusterName ?? identityDefaults.clusterName,
     nodeId: begun?.nodeId ?? randomSafeInteger(random),
@@ -171,6 +160,17 @@ export function existingIdentity(
   const named = roster?.factor;
   if (named === undefined) return { ...identity, ...laterReplicationFactor(identity, option) };
   return { ...identity, ...memberReplicationFactor(identity, { named, option }) };
+}
+
+/**
+ * Versions before 0.7.0 know no claims, and may share no system lock with this process. But they
+ * refuse today's format of `node.json` before they touch the log. Call it right after the lock.
+ */
+export async function lockOutOldVersions(files: FileSystem, directory: string): Promise<void> {
+  if (!isConfirmed(files, directory)) return;
+  const path = `${directory}/node.json`;
+  const stored = readIdentity(files, path);
+  if (stored.format === 1) await writeIdentity(files, path, { ...stored, format: identityFormat });
 }
 
 export function randomName(random: Random): string {
@@ -260,10 +260,6 @@ export async function confirmIdentity(
   const { source, expected, wasRestored, createdAtLevel } = stored;
   const replicationFactor = new ReplicationFactor(stored, write);
   return {
-    get format() {
-      return current.format;
-    },
-    storeFormat: (format) => write({ format }),
     clusterId,
     clusterName,
     nodeId,
@@ -383,7 +379,7 @@ async function writeIdentity(
 
 /**
  * Like {@link writeIdentity}, in a running node. It blocks the event loop, so that no message or
- * entry is handled between a change of the roster or the feature level and its record.
+ * entry is handled between a change of the roster and its record.
  */
 function rewriteIdentity(files: FileSystem, directory: string, identity: StoredIdentity): void {
   const file = createTemporary(files, directory);

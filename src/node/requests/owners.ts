@@ -1,22 +1,9 @@
 /** Tracks this node's connections as owners of leases and sessions, and where they hold them. */
 import { assert, must } from "../../base/assert.ts";
-import { supports } from "../../base/feature-level.ts";
 import { limits } from "../../base/limits.ts";
-import {
-  type Owner,
-  isDetached,
-  isReclaiming,
-  noIncarnation,
-  ownerText,
-} from "../../machines/owner.ts";
+import { type Owner, isDetached, isReclaiming, ownerText } from "../../machines/owner.ts";
 import type { OutcomeSink } from "../../partition/answer.ts";
-import {
-  closed,
-  disconnected,
-  reserved,
-  restarted,
-  stopped,
-} from "../../partition/own-operations.ts";
+import { closed, disconnected, reserved, stopped } from "../../partition/own-operations.ts";
 import type { Notice } from "../../protocol/notice.ts";
 import type { QueueWorker } from "../../protocol/overview.ts";
 import type { PartitionRoute } from "../routing/route.ts";
@@ -157,7 +144,7 @@ export class Owners {
 
   /**
    * Releases one batch of this node's held work on each idle partition. Called while draining, when
-   * the node proposes nothing automatically. From feature level 2 on, the deliveries do not count
+   * the node proposes nothing automatically. The deliveries do not count
    * as attempts.
    */
   giveBackAll(): void {
@@ -167,12 +154,7 @@ export class Owners {
       if (!route.idle) continue;
       if (local ? !local.serves || local.stack.heldOn(node) === 0 : !this.#everHeld.delete(id))
         continue;
-      route
-        .open()
-        .write(
-          supports(route.level, "orderlyRelease") ? stopped(node) : restarted(node, noIncarnation),
-          undefined,
-        );
+      route.open().write(stopped(node), undefined);
       route.enqueue(this.#releaseSink, id);
     }
   }
@@ -200,8 +182,8 @@ export class Owners {
    * that still serve. So it stays open, and the client learns of a loss at its next write.
    */
   #isSpared(owner: Owner, partition: number): boolean {
-    const { lacksLeader, level } = must(this.#routes[partition]);
-    if (!lacksLeader || (isReclaiming(owner) && supports(level, "reclaim"))) return false;
+    const { lacksLeader } = must(this.#routes[partition]);
+    if (!lacksLeader || isReclaiming(owner)) return false;
     if (this.#listeners.get(owner.connection)?.isInProcess === true) return false;
     const used = [...must(this.#held.get(owner.connection))];
     return used.some((id) => !must(this.#routes[id]).lacksLeader);
@@ -209,10 +191,8 @@ export class Owners {
 
   #release(owner: Owner, partition: number, isOrderly: boolean): void {
     const route = must(this.#routes[partition]);
-    if (this.#reconnecting.has(owner.connection) && supports(route.level, "reclaim"))
-      route.propose(reserved(owner));
-    else if ((isOrderly || this.isStopping) && supports(route.level, "orderlyRelease"))
-      route.propose(closed(owner));
+    if (this.#reconnecting.has(owner.connection)) route.propose(reserved(owner));
+    else if (isOrderly || this.isStopping) route.propose(closed(owner));
     else route.propose(disconnected(owner));
   }
 }

@@ -8,9 +8,9 @@
  * All replicas of a cluster have one order, also after a restart. So whichever of them respond, a
  * record that exists throughout the scan is returned exactly once, despite other changes.
  *
- * The order differs in a restored cluster, at a replica of version 0.5.0, and at one that was
+ * The order differs in a restored cluster, and at a replica that was
  * flooded with colliding keys. A scan that meets another order restarts that partition, unless the
- * 11 bits are equal by chance. Version 0.5.0 reads the same cursors, so their layout is fixed.
+ * 11 bits are equal by chance. The previous release reads the same cursors.
  */
 import { must } from "../../base/assert.ts";
 import { type Clock, nextTurn } from "../../base/time/clock.ts";
@@ -77,7 +77,7 @@ export class RecordScan {
   }
 
   /** Moves the cursor, and reports whether another page is needed. */
-  #accept({ keys, next, seed, order = seed }: KeysPage): boolean {
+  #accept({ keys, next, order }: KeysPage): boolean {
     const start = this.#partition * cursorsPerPartition;
     const startOfOrder = start + (order % seeds) * hashes;
     const from = this.cursor % hashes;

@@ -1,7 +1,5 @@
 /** Converts requests to log operations and outcomes to responses, using each verb's machine. */
 import { assert } from "../../base/assert.ts";
-import { supports } from "../../base/feature-level.ts";
-import { without } from "../../base/present.ts";
 import type { Operation } from "../../machines/operation.ts";
 import { type Outcome, errorOf } from "../../machines/outcome.ts";
 import type { Owner } from "../../machines/owner.ts";
@@ -41,10 +39,7 @@ export function isRead(
  * run that has none. Throws TrubaError for an invalid request, and for any read other than a
  * single-record read.
  */
-export function operationOf(
-  given: AnyRequest,
-  context: { owner: Owner; tag: string; cluster?: { level(): number } },
-): Operation {
+export function operationOf(given: AnyRequest, context: { owner: Owner; tag: string }): Operation {
   const asked = checked(given);
   // The default may come from another key of a group, which need not be a valid tag.
   if (lacksTag(asked)) checkTag("tag", context.tag);
@@ -54,16 +49,6 @@ export function operationOf(
   if (isRequestOf("schedule.", asked)) return scheduleOperation(asked);
   assert(!isRequestOf("doc.", asked), "a document request has no operation");
   return queueOperation(asked.verb, asked.request, context.owner);
-}
-
-/**
- * Older versions encode a nack's delay of 0 like none. While they may run, this one does too, or a
- * resent nack would count as another request.
- */
-export function asReleased(asked: AnyRequest, cluster: { readonly level: number }): AnyRequest {
-  if (asked.verb !== "queue.nack" || asked.request.delayMs !== 0) return asked;
-  if (supports(cluster.level, "taskProfiles")) return asked;
-  return { ...asked, request: without(asked.request, "delayMs") };
 }
 
 /** `copies` is the number of nodes that hold a committed write; record responses report it. */

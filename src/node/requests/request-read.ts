@@ -14,19 +14,13 @@ import { slotIn } from "../../slots/request-slot.ts";
 import { partitionOfSlot, slotOfName } from "../../slots/slots.ts";
 import { checked, checkedRequest } from "../../protocol/verbs/request-check.ts";
 import type { SessionInfo } from "../../protocol/results/session-results.ts";
-import {
-  type AnyRequest,
-  type RequestOf,
-  type ResponseOf,
-  isRange,
-  isSearch,
-} from "../../protocol/verbs/requests.ts";
+import { type AnyRequest, type RequestOf, type ResponseOf } from "../../protocol/verbs/requests.ts";
 import { verbs } from "../../protocol/verbs/verbs.ts";
 import type { RunInfo } from "../../protocol/results/workflow-results.ts";
 import { type AnswerOf, type InputOf, runQuery } from "../routing/queries.ts";
 import { type QueryOptions, type PartitionRoute, availableOf } from "../routing/route.ts";
 
-type Name = "request" | "sessions" | "tasks.search" | "tasks.range" | "tasks.count" | "runs.search";
+type Name = "request" | "sessions" | "runs.search";
 
 /** One query, and the partitions to run it on. */
 interface Step {
@@ -107,18 +101,8 @@ function* planOf(given: AnyRequest, routes: readonly PartitionRoute[]): Plan<obj
   const slot = slotIn(asked.request, verbs[asked.verb].traits.partition);
   // A request without a key reads rows that every partition has, so any of them can serve it.
   const route = slot === undefined ? must(availableOf(routes)[0]) : routeOfSlot(routes, slot);
-  const [response] = yield stepOf(asked, [route]);
+  const [response] = yield { ...step, routes: [route] };
   return response as object;
-}
-
-function stepOf(asked: AnyRequest, routes: Step["routes"]): Step {
-  if (asked.verb === "queue.peek" && isRange(asked.request))
-    return { routes, name: "tasks.range", input: asked.request };
-  if (asked.verb === "queue.peek" && isSearch(asked.request))
-    return { routes, name: "tasks.search", input: asked.request };
-  if (asked.verb === "queue.count" && asked.request.priority !== undefined)
-    return { routes, name: "tasks.count", input: asked.request };
-  return { routes, name: "request", input: asked };
 }
 
 /** Lists sessions one partition at a time. `after` is the last session of the previous page. */

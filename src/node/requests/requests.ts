@@ -8,7 +8,6 @@
  */
 import { offAbort, onAbort } from "../../base/abort.ts";
 import { must } from "../../base/assert.ts";
-import { supports } from "../../base/feature-level.ts";
 import type { Clock } from "../../base/time/clock.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
@@ -39,7 +38,7 @@ import { verbs } from "../../protocol/verbs/verbs.ts";
 import { cacheMiss } from "../../values/answer-values.ts";
 import { AllPartitionsSink } from "./all-partitions-sink.ts";
 import { callDocument } from "./request-document.ts";
-import { asReleased, kindOf, operationOf, responseOf } from "./request-operation.ts";
+import { kindOf, operationOf, responseOf } from "./request-operation.ts";
 import { isMiss, queryRequest, readRequest, slotOfRequest } from "./request-read.ts";
 import { lacksTag, requestIdOf, tagOfId, tagOfRequest } from "./request-tags.ts";
 import { type OwnerListener, Owners } from "./owners.ts";
@@ -85,8 +84,6 @@ export interface RequestedNode {
   isAlone(): boolean;
   /** The number of nodes that are guaranteed to hold a committed write. */
   replicaCount(): number;
-  /** The cluster's feature level. A replica that is catching up may still have a lower one. */
-  level(): number;
   documents(): DocumentService;
 }
 
@@ -177,12 +174,7 @@ export class Requests {
     const asked = { verb, request } as AnyRequest;
     const { routes, database } = this.#node;
     // An SQL transaction that has just committed may have pushed a task with this key.
-    if (
-      database !== undefined &&
-      verb === "queue.task" &&
-      "key" in request &&
-      supports(this.level, "taskKeys")
-    )
+    if (database !== undefined && verb === "queue.task" && "key" in request)
       await database.inboxBarrier();
     if (isLocal)
       try {
@@ -396,7 +388,7 @@ export class Requests {
     const asked = { verb, request } as AnyRequest;
     // Generate a tag only if it is needed, which is rare.
     const tag = lacksTag(asked) ? (context?.tag ?? this.newTag(context ?? {})) : "";
-    const operation = operationOf(asReleased(asked, this), { owner, tag, cluster: this.#node });
+    const operation = operationOf(asked, { owner, tag });
     if (asked.verb === "queue.move") this.#checkMove(asked.request);
     if (holdsWork(verb, request)) this.owners.mayHold(owner, this.routeOf(operation.slot).id);
     return operation;

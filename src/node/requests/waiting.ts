@@ -5,7 +5,6 @@
  *
  * Items that arrive after their waiter has left are released immediately.
  */
-import { supports } from "../../base/feature-level.ts";
 import type { Clock, Timer } from "../../base/time/clock.ts";
 import { limits } from "../../base/limits.ts";
 import type { Operation } from "../../machines/operation.ts";
@@ -73,14 +72,11 @@ function outageOf({ routes }: WaitingParts): ErrorOutcome | undefined {
 
 /**
  * Whether a take failed only because one of several partitions is unavailable. That partition is
- * not asked again, because from level 3 on a host hints no sessions that it cannot hand out.
+ * not asked again, because a host hints no sessions that it cannot hand out.
  */
 function isPartialFailure({ routes }: WaitingParts, { code }: ErrorOutcome): boolean {
   if (code !== "NOQUORUM" && code !== "UNKNOWNOUTCOME" && code !== "DISKFULL") return false;
-  return (
-    routes.length > 1 &&
-    routes.every(({ mayForward, level }) => mayForward && supports(level, "exactHints"))
-  );
+  return routes.length > 1 && routes.every(({ mayForward }) => mayForward);
 }
 
 /**

@@ -1,5 +1,4 @@
 /** Pops tasks and takes sessions from a node's partitions, as single requests or subscriptions. */
-import { featureLevels, supports } from "../../base/feature-level.ts";
 import type { Clock } from "../../base/time/clock.ts";
 import { must } from "../../base/assert.ts";
 import { TrubaError } from "../../base/errors.ts";
@@ -152,28 +151,19 @@ export class WorkDispatcher {
     checkName(request.name);
     const pop = leaseMs === undefined ? { queue } : { queue, leaseMs };
     const { route, operation } = this.#queue(pop, owner, request);
-    if (request.detached === true) mustSupportDetached(route);
     if (isMissing(route, queue))
       throw new TrubaError("NOQUEUE", `there is no queue ${JSON.stringify(queue)}`);
     this.#parts.holds(owner, route.id);
     this.#parts.asksForTasks(owner, queue);
-    const isCautious = (): boolean =>
-      request.cautious === true && supports(route.level, "cautiousPrefetch");
+    const isCautious = request.cautious === true;
     const parts: WaitingParts = {
       routes: [route],
       source: { queue },
       taker: { owner, name: request.name },
       operation: (count, startable, bytes) =>
-        operation(
-          count,
-          supports(route.level, "prefetch") ? startable : count,
-          isCautious() ? bytes : undefined,
-        ),
-      mayPrefetch: () =>
-        isCautious() ||
-        !supports(route.level, "prefetch") ||
-        route.waiters.work.mayPrefetchNext(queue),
-      budget: request.cautious === true ? new PrefetchBudget() : undefined,
+        operation(count, startable, isCautious ? bytes : undefined),
+      mayPrefetch: () => isCautious || route.waiters.work.mayPrefetchNext(queue),
+      budget: isCautious ? new PrefetchBudget() : undefined,
       recall: () => this.#parts.notify(owner, { type: "recalled", queue }),
       giveBack: this.giveBack,
     };
@@ -199,12 +189,8 @@ export class WorkDispatcher {
     const { kinds } = request;
     const parts = this.#sessions({ kinds }, owner);
     // A take may go to any of the partitions.
-    const operation = (count: number): Operation => {
-      const isolates =
-        request.isolates === true &&
-        parts.routes.every(({ level }) => supports(level, "isolation"));
-      return takeOperation({ kinds, count }, { owner, isolates });
-    };
+    const operation = (count: number): Operation =>
+      takeOperation({ kinds, count }, { owner, isolates: request.isolates === true });
     return this.#subscribe({ ...parts, operation }, request, {
       items: (outcome) => {
         if (outcome.kind === "sessions") sink.items(outcome.sessions);
@@ -231,12 +217,11 @@ export class WorkDispatcher {
   ): { route: PartitionRoute; operation: WaitingParts["operation"]; asked: Operation } {
     const asked = operationOf({ verb: "queue.pop", request }, { owner, tag: "" });
     const route = this.#routeOf(asked.slot);
-    const name = demand.name ? Buffer.from(demand.name) : undefined;
+    const worker = demand.name ? Buffer.from(demand.name) : undefined;
     const outlastsOwner = demand.detached === true;
+    const isolates = demand.isolates === true;
     const { queue, leaseMs = 0 } = request;
     const operation: WaitingParts["operation"] = (count, startable, cautiousBytes) => {
-      const worker = supports(route.level, "leaseOrigins") ? name : undefined;
-      const isolates = demand.isolates === true && supports(route.level, "isolation");
       const pop = { queue, leaseMs, count, worker, isolates, outlastsOwner };
       return popOperation(pop, owner, startable, cautiousBytes);
     };
@@ -343,14 +328,6 @@ export class WorkDispatcher {
 /** Whether the local replica lacks the queue. For a forwarded partition, a hint reports that. */
 function isMissing({ local }: PartitionRoute, queue: string): boolean {
   return queue !== "default" && local?.stack.queues.has(queue) === false;
-}
-
-function mustSupportDetached(route: PartitionRoute): void {
-  // A replica that is still loading may not know the level yet.
-  route.mustAcceptWaiters();
-  if (supports(route.level, "detachedWorkers")) return;
-  const text = `detached needs feature level ${featureLevels.detachedWorkers}; upgrade all nodes, then run "truba upgrade finish"`;
-  throw new TrubaError("NOTSUPPORTED", text);
 }
 
 function checkName(name = ""): void {

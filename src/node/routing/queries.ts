@@ -24,9 +24,7 @@ import {
   type ResponseOf,
   isPending,
   needsWorker,
-  type Verb,
 } from "../../protocol/verbs/requests.ts";
-import { verbs } from "../../protocol/verbs/verbs.ts";
 import { isOpenRun } from "../../protocol/verbs/workflow-fields.ts";
 import { isRead, isRequestOf } from "../requests/request-operation.ts";
 import { recordQueries } from "./record-queries.ts";
@@ -51,9 +49,6 @@ export const queries = {
     if (!isRead(asked) || isRequestOf("doc.", asked))
       throw new TrubaError("NOTSUPPORTED", `${asked.verb} is not a read of a partition`);
     if (asked.verb === "record.get") return readRecord(partition, asked.request);
-    mustSupport(partition, asked.verb);
-    // A schedule needs the level of its target.
-    if ("workflow" in asked.request) mustSupport(partition, "workflow.start");
     if (isRequestOf("schedule.", asked)) return readSchedules(asked, stack.schedules);
     if (isRequestOf("session.", asked)) return stack.sessions.read(asked.verb, asked.request);
     if (asked.verb === "workflow.dryrun")
@@ -89,24 +84,22 @@ export const queries = {
     return { sessions, usedBytes };
   },
 
-  /** Has its own name, because an older host would ignore the fields of the search. */
+  /** A page of tasks, without the checks of a request. */
   "tasks.search": ({ stack }: Partition, request: RequestOf<"queue.peek">) =>
     stack.queues.read("queue.peek", request),
 
-  /** Likewise for a search with an offset, or by priority. */
+  /** Only version 0.8.0 sends this query and the next. */
   "tasks.range": ({ stack }: Partition, request: RequestOf<"queue.peek">) =>
     stack.queues.read("queue.peek", request),
 
-  /** Likewise for a count by priority. */
   "tasks.count": ({ stack }: Partition, request: RequestOf<"queue.count">) =>
     stack.queues.read("queue.count", request),
 
-  /** Likewise for a search of runs, which examines at most `maxCount` of them. */
+  /** A search of runs, which examines at most `maxCount` of them. */
   "runs.search"(
     partition: Partition,
     input: { request: RequestOf<"workflow.list">; maxCount: number },
   ) {
-    mustSupport(partition, "workflow.list");
     return partition.stack.workflows.reads.list(input.request, input.maxCount);
   },
 
@@ -138,7 +131,6 @@ export const queries = {
     request: RequestOf<"workflow.result">,
     until: Until,
   ): Promise<ResponseOf<"workflow.result">> {
-    mustSupport(partition, "workflow.result");
     const awaited: AwaitedRun = {};
     return until({
       subject: subjectOfRun(request),
@@ -153,7 +145,6 @@ export const queries = {
     query: AnswerQuery,
     until: Until,
   ): Promise<ResponseOf<"workflow.answer">> {
-    mustSupport(partition, "workflow.answer");
     return until({
       subject: namesOfQuestion(query),
       read: ({ stack }) => stack.workflows.reads.answer(query),
@@ -168,7 +159,6 @@ export const queries = {
     request: RequestOf<"workflow.events">,
     until: Until,
   ): Promise<ResponseOf<"workflow.events">> {
-    mustSupport(partition, "workflow.events");
     const found = { number: 0 };
     let isOnDisk = false;
     return until({
@@ -190,7 +180,6 @@ export const queries = {
     request: RequestOf<"queue.deaths">,
     until: Until,
   ): Promise<ResponseOf<"queue.deaths">> {
-    mustSupport(partition, "queue.deaths");
     return until({
       subject: request.queue,
       itemOf: () => anyDeath,
@@ -264,12 +253,6 @@ export function runQuery(
 
 export function hasNews(page: Page | ResponseOf<"workflow.events">): boolean {
   return page.events.length > 0 || page.missed > 0 || "ended" in page;
-}
-
-/** Workflows need feature level 2. Below it, "no such run" would hide the real cause. */
-function mustSupport(partition: Partition, verb: Verb): void {
-  const refusal = partition.admission.whyUnsupported(verbs[verb].traits.level);
-  if (refusal !== undefined) throw errorOf(refusal);
 }
 
 function readRecord({ stack }: Partition, { key }: RequestOf<"record.get">): object {

@@ -29,8 +29,8 @@ export interface KeysPage {
   readonly next: number;
   /** Differs between replicas, and changes when one is reloaded or changes its order. */
   readonly seed: number;
-  /** The seed of the order that `next` refers to. Version 0.5.0 omits it, and orders by `seed`. */
-  readonly order?: number;
+  /** The seed of the order that `next` refers to. */
+  readonly order: number;
 }
 
 export const recordQueries = {

@@ -7,7 +7,7 @@
  */
 import { must } from "../../base/assert.ts";
 import { TrubaError } from "../../base/errors.ts";
-import { firstLevel } from "../../base/feature-level.ts";
+import { minLevel } from "../../base/feature-level.ts";
 import { limits } from "../../base/limits.ts";
 import {
   type Growth,
@@ -15,7 +15,6 @@ import {
   growthOfOperation,
   growthRanks,
 } from "../../machines/growth.ts";
-import { levelOfId } from "../../machines/once/request-id.ts";
 import {
   type Operation,
   type AtomicOperations,
@@ -131,7 +130,7 @@ export class PartitionRoute implements ProposalTarget {
 
   /** The feature level that requests may rely on. */
   get level(): number {
-    return this.local?.level ?? this.#parts.node.level();
+    return Math.max(minLevel, this.local?.level ?? this.#parts.node.level());
   }
 
   /** Whether this incarnation has released the work of earlier ones and set its session kinds. */
@@ -166,7 +165,7 @@ export class PartitionRoute implements ProposalTarget {
     const refusal = this.admit();
     if (refusal !== undefined) return sink.settle(tag, refusal);
     this.#parts.writer.write(operation, requestId);
-    const level = Math.max(levelOfOperation(operation), levelOfId(requestId));
+    const level = levelOfOperation(operation);
     this.#forward(growthOfOperation(operation), level, sink, tag);
   }
 
@@ -177,9 +176,7 @@ export class PartitionRoute implements ProposalTarget {
     if (refusal !== undefined) return sink.settle(tag, refusal);
     const growth = growthOfAtomic(group.operations());
     const { onlyReads, level } = writeAtomic(this.#parts.writer, group, requestId);
-    // A host of an older version would take an ordered id for an ordinary one.
-    const needed = Math.max(level, levelOfId(requestId));
-    this.#forward(growth, needed, onlyReads ? readOnlySink(sink) : sink, tag);
+    this.#forward(growth, level, onlyReads ? readOnlySink(sink) : sink, tag);
   }
 
   /** Like {@link submit}, but returns a promise; for rare operations. Rejects with a TrubaError. */
@@ -287,7 +284,7 @@ export class PartitionRoute implements ProposalTarget {
 
   enqueue(sink: OutcomeSink, tag: number): void {
     if (this.#isLocal) this.#partition.enqueue(sink, tag);
-    else this.#forward(growthRanks.none, firstLevel, sink, tag);
+    else this.#forward(growthRanks.none, minLevel, sink, tag);
   }
 
   seal(): void {

@@ -21,7 +21,6 @@ import { freshSource } from "../../documents/source-name.ts";
 import {
   type BootstrapOptions,
   type StoredIdentity,
-  formatOfLevel,
   isConfirmed,
   isSame,
   readOrMakeIdentity,
@@ -96,8 +95,7 @@ function joining(welcome: Welcome, options: JoinOptions): Partial<StoredIdentity
   const chosen = roster.placement ?? "full";
   const placement = acceptPlacement({}, { chosen, option: options.placement });
   const membership = { roster, isReplaceable: true };
-  const format = formatOfLevel(roster.level);
-  return { format, clusterId, clusterName, partitions, ...factor, ...placement, membership };
+  return { clusterId, clusterName, partitions, ...factor, ...placement, membership };
 }
 
 /** A node not yet in the roster picks a new source name if another node may have used its own. */

@@ -1,7 +1,6 @@
 /** Opens a data directory: its lock, identity, checkpoints and log. No state is loaded yet. */
 import { TrubaError, systemErrorCode } from "../../base/errors.ts";
 import type { Environment } from "../../base/environment.ts";
-import { isError } from "../../base/realm.ts";
 import { delay } from "../../base/time/clock.ts";
 import { type Build, maxLevel } from "../../base/feature-level.ts";
 import type { DirectoryLock, FileSystem, LockListener } from "../../base/files/file-system.ts";
@@ -21,15 +20,15 @@ import {
   type StoredIdentity,
   confirmIdentity,
   isConfirmed,
+  lockOutOldVersions,
   makeDataDirectory,
   mustNotBeRestoring,
-  readIdentity,
 } from "../identity/identity.ts";
 import { identify } from "./joining.ts";
 import { mustHoldLog } from "./lost-log.ts";
 import type { MemoryOptions } from "../memory-budget.ts";
-import { lockOutOlder } from "./older-versions.ts";
 import { type ReplicaPlan, memberReplica, soleReplica } from "../replicas/replication.ts";
+import type { UpgradeOptions } from "../upgrade.ts";
 import {
   type OpenedDatabase,
   type DatabaseOptions,
@@ -41,7 +40,7 @@ export interface DocumentOptions {
   readonly historyDays?: number | undefined;
 }
 
-export interface NodeOptions extends BootstrapOptions {
+export interface NodeOptions extends BootstrapOptions, UpgradeOptions {
   readonly dataDirectory: string;
   /** Defaults to `limits.walSegmentBytes`, or to `limits.walSegmentMinBytes` on a small disk. */
   readonly walSegmentBytes?: number | undefined;
@@ -67,8 +66,6 @@ export interface NodeOptions extends BootstrapOptions {
   readonly log?: DatabaseOptions | undefined;
   /** The continuous backup. Excludes `log`. */
   readonly archive?: ArchiveOptions | undefined;
-  /** A standalone node raises the feature level of existing data only by `finishUpgrade`. */
-  readonly keepsLevel?: boolean;
 }
 
 /** The data keeps its threshold when it is opened without these options. */
@@ -167,7 +164,7 @@ export async function openDirectory(
   try {
     return await openWritable(environment, options, damage);
   } catch (error) {
-    if (isError(error) && isUnwritable(error))
+    if (Error.isError(error) && isUnwritable(error))
       error.message = `the data directory "${options.dataDirectory}" is not writable; check whether it is read-only or owned by another user: ${error.message}`;
     throw error;
   }
@@ -207,14 +204,12 @@ async function openWritable(
     archive = await openArchive(environment, options);
     mustNotBeRestoring(files, path);
     // The next steps may wait for a database or for other nodes.
-    if (isConfirmed(files, path))
-      await lockOutOlder(lock, readIdentity(files, `${path}/node.json`));
+    await lockOutOldVersions(files, path);
     const database =
       options.log &&
       (await openDatabase(environment, { ...options, ...ownBuild(options) }, options.log));
     const cluster = options.cluster && { ...options.cluster, ...ownBuild(options) };
     const stored = database?.identity ?? (await identify(environment, { ...options, cluster }));
-    await lockOutOlder(lock, stored);
     const mayRetire = stored.membership?.isReplaceable === true;
     const isNew = !isConfirmed(files, path);
     if (!isNew) mustHoldLog(files, path);

@@ -60,7 +60,7 @@ const common = { group: "documents", since: "0.3.0" } as const;
 export const documentVerbs = defineVerbs(common, {
   "doc.get": {
     kind: "read",
-    traits: { partition: "none", effect: "none", waits: false, traced: false, level: 1 },
+    traits: { partition: "none", effect: "none", waits: false, traced: false },
     help: "Returns the current or an earlier version of a document. Only durable changes are visible.",
     request: { document, at: at.option("AT") },
     response: view,
@@ -68,7 +68,7 @@ export const documentVerbs = defineVerbs(common, {
   },
   "doc.put": {
     kind: "change",
-    traits: { partition: "none", effect: "adds", waits: false, traced: false, level: 1 },
+    traits: { partition: "none", effect: "adds", waits: false, traced: false },
     help: "Replaces the whole document. Responds when the change is durable.",
     request: {
       document,
@@ -80,7 +80,7 @@ export const documentVerbs = defineVerbs(common, {
   },
   "doc.patch": {
     kind: "change",
-    traits: { partition: "none", effect: "adds", waits: false, traced: false, level: 1 },
+    traits: { partition: "none", effect: "adds", waits: false, traced: false },
     help: "Applies a JSON Patch atomically. Responds when the change is durable.",
     request: {
       document,
@@ -94,7 +94,7 @@ export const documentVerbs = defineVerbs(common, {
   },
   "doc.history": {
     kind: "read",
-    traits: { partition: "none", effect: "none", waits: false, traced: false, level: 1 },
+    traits: { partition: "none", effect: "none", waits: false, traced: false },
     help: "Lists a document's transactions in order, with their verdicts.",
     request: {
       document,
@@ -108,7 +108,7 @@ export const documentVerbs = defineVerbs(common, {
   },
   "doc.conflicts": {
     kind: "read",
-    traits: { partition: "none", effect: "none", waits: false, traced: false, level: 1 },
+    traits: { partition: "none", effect: "none", waits: false, traced: false },
     help: "Lists changes that a concurrent transaction overwrote, shifted or caused to fail.",
     request: {
       document,
@@ -119,7 +119,7 @@ export const documentVerbs = defineVerbs(common, {
   },
   "doc.status": {
     kind: "read",
-    traits: { partition: "none", effect: "none", waits: false, traced: false, level: 1 },
+    traits: { partition: "none", effect: "none", waits: false, traced: false },
     help: "Returns a document's status and members, as this node knows them.",
     request: { document },
     response: status,
@@ -127,14 +127,14 @@ export const documentVerbs = defineVerbs(common, {
   },
   "doc.list": {
     kind: "read",
-    traits: { partition: "none", effect: "none", waits: false, traced: false, level: 1 },
+    traits: { partition: "none", effect: "none", waits: false, traced: false },
     help: "Lists document names in sorted order.",
     request: { ...page, count: pageCount },
     response: { names: list(document, "sorted") },
   },
   "doc.evict": {
     kind: "change",
-    traits: { partition: "none", effect: "configures", waits: true, traced: false, level: 1 },
+    traits: { partition: "none", effect: "configures", waits: true, traced: false },
     role: "admin",
     help: "Evicts a member that is lost for good. Once the other members have agreed, changes become final without waiting for it. Safe to repeat.",
     request: {

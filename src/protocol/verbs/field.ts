@@ -1,6 +1,5 @@
 /** Describes request and response fields as data. The verb table is built from these. */
 import type { ErrorCode } from "../../base/errors.ts";
-import { type Feature, type Level, featureLevels } from "../../base/feature-level.ts";
 import type { Json } from "../../base/json.ts";
 import { limits } from "../../base/limits.ts";
 
@@ -66,8 +65,6 @@ export interface FieldFacts extends Details {
   /** The upper-case keyword that precedes the value. A field without one is positional. */
   readonly word?: string;
   readonly optional?: boolean;
-  /** The feature level that added this option, if its verb is older. */
-  readonly level?: Level;
   /** As a command argument, `NONE` stands for `null`. */
   readonly nullable?: boolean;
   readonly choices?: readonly string[];
@@ -89,11 +86,6 @@ export class Field<Value = unknown> {
   /** Makes this field a request option with the keyword `word`. */
   option(word: string, help = this.facts.help): Field<Value | undefined> {
     return this.with({ word, help }).optional();
-  }
-
-  /** Like {@link option}, for one that servers without the feature do not know. */
-  featureOption(feature: Feature, word: string, help?: string): Field<Value | undefined> {
-    return this.option(word, help).with({ level: featureLevels[feature] });
   }
 
   optional(): Field<Value | undefined> {

@@ -45,8 +45,7 @@ export const traceparent = text("W3C trace context, returned with each delivery"
 });
 export const reason = text("reason why the delivery failed");
 export const stack = text("name, message and stack frames of the error, and of its causes");
-export const stackOption = stack.featureOption(
-  "errorStacks",
+export const stackOption = stack.option(
   "STACK",
   `stack of the error, to store with the reason; truncated to ${limits.stackMaxBytes} bytes`,
 );
@@ -85,18 +84,16 @@ const priorityMax = int64("highest allowed priority");
 
 /** The options with which an existing queue gains priorities. */
 export const gainedPriorities = {
-  implementation: implementation.featureOption(
-    "gainedPriorities",
+  implementation: implementation.option(
     "TYPE",
     "new queue type, which must accept all priorities that the queue accepts now; priority without a range accepts any",
   ),
-  order: order.featureOption(
-    "gainedPriorities",
+  order: order.option(
     "ORDER",
     "whether the lowest or the highest priority is delivered first; only for a fifo queue that gains priorities",
   ),
-  priorityMin: priorityMin.featureOption("gainedPriorities", "MIN"),
-  priorityMax: priorityMax.featureOption("gainedPriorities", "MAX"),
+  priorityMin: priorityMin.option("MIN"),
+  priorityMax: priorityMax.option("MAX"),
 };
 
 export const settings = {
@@ -203,15 +200,14 @@ export const profile = {
 
 /** The options that give a task its name and its overrides. */
 export const taskProfile = {
-  name: profile.name.featureOption("taskProfiles", "NAME"),
-  maxDeliveries: profile.maxDeliveries.featureOption("taskProfiles", "MAXDELIVERIES"),
-  backoffMs: backoffMs.featureOption("taskProfiles", "BACKOFF"),
-  backoffMaxMs: backoffMs.featureOption(
-    "taskProfiles",
+  name: profile.name.option("NAME"),
+  maxDeliveries: profile.maxDeliveries.option("MAXDELIVERIES"),
+  backoffMs: backoffMs.option("BACKOFF"),
+  backoffMaxMs: backoffMs.option(
     "BACKOFFMAX",
     "longest delay after a failure (default: 5m, or 16 times a longer BACKOFF)",
   ),
-  metadata: profile.metadata.featureOption("taskProfiles", "METADATA"),
+  metadata: profile.metadata.option("METADATA"),
 };
 
 const keptMs = duration("", { max: limits.delayMaxMs });
@@ -221,27 +217,17 @@ const keptCount = count("", { max: limits.queueSizeMaxCount });
 export const keepRules = {
   keepDone: onOff(
     "whether the task is kept, with its key, once it is done (default: the queue decides, and the key is free)",
-  ).featureOption("taskProfiles", "KEEPDONE"),
-  keepDoneForMs: keptMs.featureOption(
-    "taskProfiles",
-    "KEEPDONEFOR",
-    "keep the task for this long once it is done",
-  ),
-  keepDoneCount: keptCount.featureOption(
-    "taskProfiles",
+  ).option("KEEPDONE"),
+  keepDoneForMs: keptMs.option("KEEPDONEFOR", "keep the task for this long once it is done"),
+  keepDoneCount: keptCount.option(
     "KEEPDONECOUNT",
     "keep the task once it is done, and then remove the queue's oldest done tasks beyond this number",
   ),
   keepDead: onOff(
     "whether the task is kept, with its key, once it is dead (default: the queue decides, and the key is free)",
-  ).featureOption("taskProfiles", "KEEPDEAD"),
-  keepDeadForMs: keptMs.featureOption(
-    "taskProfiles",
-    "KEEPDEADFOR",
-    "keep the task for this long once it is dead",
-  ),
-  keepDeadCount: keptCount.featureOption(
-    "taskProfiles",
+  ).option("KEEPDEAD"),
+  keepDeadForMs: keptMs.option("KEEPDEADFOR", "keep the task for this long once it is dead"),
+  keepDeadCount: keptCount.option(
     "KEEPDEADCOUNT",
     "keep the task once it is dead, and then remove the queue's oldest dead tasks beyond this number",
   ),

@@ -3,7 +3,6 @@
  * of the verbs, the stats, the stored bytes, the library's options and the console's form derive
  * from the rows. Only the public types repeat them, and the compiler compares those.
  */
-import type { Level } from "../../base/feature-level.ts";
 import { limits } from "../../base/limits.ts";
 import { checkQueueName } from "../text-formats.ts";
 import { type Field, count, duration, name, onOff } from "./field.ts";
@@ -14,8 +13,6 @@ export interface PolicyRow<Value = unknown> {
   /** Its keyword in a command. */
   readonly word: string;
   readonly default: Value;
-  /** The feature level that any other value than the default needs. */
-  readonly level: Level;
   /**
    * How it is stored (`machines/queues/rows/queue-rules.ts`). Neither number ever changes. A new
    * policy takes the next `tag`. Those of levels 1 to 4 have fixed bytes instead, and a `bit` in
@@ -38,7 +35,6 @@ const rows = {
     ),
     word: "LEASE",
     default: limits.leaseDefaultMs,
-    level: 1,
     stored: { bit: 2 },
     option: "lease",
     shown: "always",
@@ -51,7 +47,6 @@ const rows = {
     }),
     word: "MAXDELIVERIES",
     default: limits.deliveriesDefaultCount,
-    level: 1,
     stored: { bit: 3 },
     option: "maxDeliveries",
     shown: "always",
@@ -64,7 +59,6 @@ const rows = {
     ).orNull(),
     word: "MAXLOSSES",
     default: null,
-    level: 4,
     stored: { bit: 11 },
     option: "maxLosses",
     form: {
@@ -78,7 +72,6 @@ const rows = {
     }).orNull(),
     word: "KEEPDEAD",
     default: null,
-    level: 4,
     stored: { bit: 12 },
     form: { label: "Max age of dead tasks", hint: "keepDead.for: older ones are deleted." },
   },
@@ -89,7 +82,6 @@ const rows = {
     }).orNull(),
     word: "KEEPDEADCOUNT",
     default: null,
-    level: 4,
     stored: { bit: 13 },
     form: { label: "Max dead tasks", hint: "keepDead.count: the oldest are deleted." },
   },
@@ -99,7 +91,6 @@ const rows = {
     ),
     word: "ONDEAD",
     default: false,
-    level: 4,
     stored: { bit: 14 },
     option: "onDead",
     form: {
@@ -115,7 +106,6 @@ const rows = {
     }).orNull(),
     word: "DEADLETTER",
     default: null,
-    level: 1,
     stored: { bit: 4 },
     option: "deadLetter",
     shown: "always",
@@ -128,7 +118,6 @@ const rows = {
     }).orNull(),
     word: "KEEP",
     default: null,
-    level: 1,
     stored: { bit: 9 },
     option: "keep",
     form: { label: "Keep history", hint: "How long to keep results and events, such as 1h." },
@@ -139,7 +128,6 @@ const rows = {
     ),
     word: "KEEPVALUES",
     default: false,
-    level: 3,
     stored: { bit: 10 },
     option: "keepValues",
     form: {
@@ -154,7 +142,6 @@ const rows = {
     ).orNull(),
     word: "MAXEVENTS",
     default: null,
-    level: 4,
     stored: { bit: 15 },
     option: "maxEvents",
     form: { label: "Max events", hint: "The oldest are deleted, except those of kept done tasks." },
@@ -167,7 +154,6 @@ const rows = {
     }).orNull(),
     word: "MAXSIZE",
     default: null,
-    level: 1,
     stored: { bit: 0 },
     option: "maxSize",
     shown: "always",
@@ -181,7 +167,6 @@ const rows = {
     }).orNull(),
     word: "MAXPAYLOAD",
     default: null,
-    level: 1,
     stored: { bit: 1 },
     option: "maxPayload",
     shown: "always",
@@ -194,7 +179,6 @@ const rows = {
     }).orNull(),
     word: "CONCURRENCY",
     default: null,
-    level: 1,
     stored: { bit: 6 },
     option: "concurrency",
     form: { label: "Concurrency", hint: "Maximum leased tasks across all workers." },
@@ -206,7 +190,6 @@ const rows = {
     ).orNull(),
     word: "GROUPCONCURRENCY",
     default: null,
-    level: 5,
     stored: { tag: 1 },
     option: "groupConcurrency",
     form: {
@@ -220,7 +203,6 @@ const rows = {
     }),
     word: "DEDUPWINDOW",
     default: limits.dedupDefaultMs,
-    level: 1,
     stored: { bit: 5 },
     option: "dedupWindow",
     shown: "always",
@@ -233,7 +215,6 @@ const rows = {
     }).orNull(),
     word: "RATE",
     default: null,
-    level: 1,
     stored: { bit: 7 },
     form: { label: "Rate limit", hint: "Maximum deliveries per period." },
   },
@@ -241,7 +222,6 @@ const rows = {
     field: duration("period of the rate limit (default: 1s)", { min: 1, max: limits.keepMaxMs }),
     word: "PER",
     default: 1_000,
-    level: 1,
     stored: { bit: 8 },
     shown: { with: "rate" },
     form: { label: "Rate period", hint: "For example 1m." },
@@ -286,8 +266,8 @@ type OptionalFields = {
 export const policyDefaults: PolicyValues = byName(policies, (each) => each.default) as Defaults;
 
 /** The options of `create` and `alter`. */
-export const policyOptions = byName(policies, ({ field, word, level }) =>
-  (level === 1 ? field : field.with({ level })).option(word),
+export const policyOptions = byName(policies, ({ field, word }) =>
+  field.option(word),
 ) as OptionFields;
 
 /** The fields that all stats have. */
@@ -308,14 +288,6 @@ export function isShown(policy: Policy, values: PolicyValues): boolean {
   if (shown === "always") return true;
   const decisive = (shown?.with ?? policy.name) as PolicyName;
   return values[decisive] !== policyDefaults[decisive];
-}
-
-/** The feature level that these settings need. */
-export function levelOfPolicies(values: Partial<PolicyValues>): number {
-  const set = policies.filter(
-    (each) => values[each.name] !== undefined && values[each.name] !== each.default,
-  );
-  return Math.max(1, ...set.map((each) => each.level));
 }
 
 function positionOf({ stored }: PolicyRow): number {

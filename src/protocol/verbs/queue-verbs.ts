@@ -70,17 +70,16 @@ const duplicate = flag("true if the push was ignored because of its deduplicatio
 /** A task is named by one of these two fields. */
 const target = {
   task: task.with({ help: "task number, unless KEY is given" }).optional(),
-  key: key.featureOption("taskKeys", "KEY", "key of the task, instead of its number"),
+  key: key.option("KEY", "key of the task, instead of its number"),
 };
-const match = text("", { format: unicodeUpTo(limits.taskMatchMaxBytes) }).featureOption(
-  "taskSearch",
+const match = text("", { format: unicodeUpTo(limits.taskMatchMaxBytes) }).option(
   "MATCH",
   "only tasks with this text in their name, payload, key, group, result or errors; case-sensitive",
 );
 const previewBytes = count(
   "return only this many bytes of each payload and result, and only a task's last reason",
   { max: limits.valueMaxBytes },
-).featureOption("taskSearch", "PREVIEW");
+).option("PREVIEW");
 export const pushOptions = {
   priority: priority.option(
     "PRIORITY",
@@ -109,7 +108,7 @@ const common = { group: "queues", since: "0.2.0" } as const;
 export const queueVerbs = defineVerbs(common, {
   "queue.create": {
     kind: "admin",
-    traits: { partition: "queue", effect: "configures", waits: false, traced: false, level: 1 },
+    traits: { partition: "queue", effect: "configures", waits: false, traced: false },
     help: "Create a queue.",
     request: {
       queue,
@@ -123,7 +122,7 @@ export const queueVerbs = defineVerbs(common, {
   },
   "queue.alter": {
     kind: "admin",
-    traits: { partition: "queue", effect: "configures", waits: false, traced: false, level: 1 },
+    traits: { partition: "queue", effect: "configures", waits: false, traced: false },
     help: "Change the settings of a queue. Existing tasks are not modified.",
     request: { queue, ...policyOptions, ...gainedPriorities },
     response: {
@@ -133,51 +132,48 @@ export const queueVerbs = defineVerbs(common, {
   },
   "queue.delete": {
     kind: "admin",
-    traits: { partition: "queue", effect: "drains", waits: false, traced: false, level: 1 },
+    traits: { partition: "queue", effect: "drains", waits: false, traced: false },
     help: "Delete a queue and all its tasks.",
     request: { queue },
     response: { deleted: flag("false if the queue did not exist") },
   },
   "queue.push": {
     kind: "write",
-    traits: { partition: "queue", effect: "adds", waits: false, traced: true, level: 1 },
+    traits: { partition: "queue", effect: "adds", waits: false, traced: true },
     help: "Add a task to a queue.",
     request: {
       queue,
       payload,
       ...pushOptions,
       ...keepRules,
-      key: key.featureOption(
-        "taskKeys",
+      key: key.option(
         "KEY",
         "your identifier for the task; unique in the queue until the task ends or dies, and while KEEPDONE or KEEPDEAD keeps it",
       ),
       ifExists: choice(
         ["keep", "replace"],
         "if a task has this key: keep it and add nothing (default), or replace it; a leased task ends first",
-      ).featureOption("taskKeys", "IFEXISTS"),
+      ).option("IFEXISTS"),
       dedupForMs: duration(
         "keep the deduplication id for this time instead of the queue's window, or until the task is cancelled or purged",
         { min: 1, max: limits.delayMaxMs },
-      ).featureOption("dedupRules", "DEDUPFOR"),
-      dedupUntilEnd: flag("keep the deduplication id until the task ends or dies").featureOption(
-        "dedupRules",
+      ).option("DEDUPFOR"),
+      dedupUntilEnd: flag("keep the deduplication id until the task ends or dies").option(
         "DEDUPUNTILEND",
       ),
-      dedupExtend: flag("with DEDUPFOR: if the id is taken, restart its time").featureOption(
-        "dedupRules",
+      dedupExtend: flag("with DEDUPFOR: if the id is taken, restart its time").option(
         "DEDUPEXTEND",
       ),
       dedupReplace: flag(
         "with DEDUPFOR or DEDUPUNTILEND: if a delayed task has the id, replace that task",
-      ).featureOption("dedupRules", "DEDUPREPLACE"),
+      ).option("DEDUPREPLACE"),
     },
     response: { task, duplicate },
     errors: pushErrors,
   },
   "queue.pushmany": {
     kind: "write",
-    traits: { partition: "queue", effect: "adds", waits: false, traced: true, level: 1 },
+    traits: { partition: "queue", effect: "adds", waits: false, traced: true },
     since,
     help: "Add several tasks with the same options, atomically.",
     request: { queue, payloads, ...pushOptions, ...keepRules },
@@ -189,7 +185,7 @@ export const queueVerbs = defineVerbs(common, {
   },
   "queue.pushbatch": {
     kind: "write",
-    traits: { partition: "queue", effect: "adds", waits: false, traced: false, level: 4 },
+    traits: { partition: "queue", effect: "adds", waits: false, traced: false },
     since: "0.7.0",
     help: "For libraries: add several tasks with the same options, as if each were pushed alone. Payloads that are too large are skipped, and the others are added in order until the queue is full.",
     request: {
@@ -197,10 +193,7 @@ export const queueVerbs = defineVerbs(common, {
       payloads,
       ...batchedOptions,
       ...keepRules,
-      groups: text("instead of GROUP: the group of each task, one per line").featureOption(
-        "batchedGroups",
-        "GROUPS",
-      ),
+      groups: text("instead of GROUP: the group of each task, one per line").option("GROUPS"),
     },
     response: {
       task: task.with({
@@ -214,7 +207,7 @@ export const queueVerbs = defineVerbs(common, {
   },
   "queue.pop": {
     kind: "take",
-    traits: { partition: "queue", effect: "drains", waits: true, traced: false, level: 1 },
+    traits: { partition: "queue", effect: "drains", waits: true, traced: false },
     help: "Lease tasks from a queue. With WAIT, block until a task is available.",
     request: {
       queue,
@@ -228,7 +221,7 @@ export const queueVerbs = defineVerbs(common, {
   },
   "queue.ack": {
     kind: "write",
-    traits: { partition: "queue", effect: "settles", waits: false, traced: false, level: 1 },
+    traits: { partition: "queue", effect: "settles", waits: false, traced: false },
     help: "Acknowledge leased tasks as done, and remove them from the queue.",
     request: {
       queue,
@@ -243,7 +236,7 @@ export const queueVerbs = defineVerbs(common, {
   },
   "queue.ackmany": {
     kind: "write",
-    traits: { partition: "queue", effect: "advances", waits: false, traced: false, level: 4 },
+    traits: { partition: "queue", effect: "advances", waits: false, traced: false },
     since: "0.7.0",
     help: "For workers: acknowledge leased tasks as done, each with its own result. A full node that refuses this may still accept them one by one.",
     request: {
@@ -258,7 +251,7 @@ export const queueVerbs = defineVerbs(common, {
   },
   "queue.nack": {
     kind: "write",
-    traits: { partition: "queue", effect: "settles", waits: false, traced: false, level: 1 },
+    traits: { partition: "queue", effect: "settles", waits: false, traced: false },
     help: "Return leased tasks to the queue for redelivery. A task keeps its position, or becomes dead if this was its last allowed delivery.",
     request: {
       queue,
@@ -276,33 +269,30 @@ export const queueVerbs = defineVerbs(common, {
       stack: stackOption,
       traits: text("For workers: class and members of the error as JSON, for the task's run", {
         format: textUpTo(limits.errorTraitsMaxBytes),
-      }).featureOption("taskStops", "TRAITS"),
+      }).option("TRAITS"),
       unstarted: flag(
         "For workers: no work on the tasks has begun, so the delivery does not count, and a purge since then drops them",
-      ).featureOption("recalls", "UNSTARTED"),
+      ).option("UNSTARTED"),
     },
     response: settled,
     errors: ["NOQUEUE", "LEASELOST"],
   },
   "queue.extend": {
     kind: "write",
-    traits: { partition: "queue", effect: "drains", waits: false, traced: false, level: 1 },
+    traits: { partition: "queue", effect: "drains", waits: false, traced: false },
     help: "Renew leases, starting from the current time.",
     request: {
       queue,
       leases,
       leaseMs: leaseOption,
-      begin: flag("For workers: provisional deliveries count from now on").featureOption(
-        "isolation",
-        "BEGIN",
-      ),
+      begin: flag("For workers: provisional deliveries count from now on").option("BEGIN"),
     },
     response: { ...settled, leaseEndsAtMs: moment("when the leases end"), stopping },
     errors: ["NOQUEUE", "LEASELOST"],
   },
   "queue.reclaim": {
     kind: "take",
-    traits: { partition: "queue", effect: "drains", waits: false, traced: false, level: 3 },
+    traits: { partition: "queue", effect: "drains", waits: false, traced: false },
     since: "0.6.0",
     help: "For workers: after reconnecting, make this connection the holder of leased tasks. Their leases and delivery counts do not change.",
     request: { queue, leases },
@@ -311,7 +301,7 @@ export const queueVerbs = defineVerbs(common, {
   },
   "queue.check": {
     kind: "write",
-    traits: { partition: "queue", effect: "none", waits: false, traced: false, level: 1 },
+    traits: { partition: "queue", effect: "none", waits: false, traced: false },
     help: "In MULTI: abort the transaction unless the leases are still valid.",
     request: { queue, leases },
     response: settled,
@@ -319,7 +309,7 @@ export const queueVerbs = defineVerbs(common, {
   },
   "queue.progress": {
     kind: "write",
-    traits: { partition: "queue", effect: "informs", waits: false, traced: false, level: 1 },
+    traits: { partition: "queue", effect: "informs", waits: false, traced: false },
     since,
     help: "Report the progress of a leased task. This does not extend the lease.",
     request: { queue, task, lease, progress },
@@ -328,7 +318,7 @@ export const queueVerbs = defineVerbs(common, {
   },
   "queue.update": {
     kind: "write",
-    traits: { partition: "queue", effect: "informs", waits: false, traced: false, level: 5 },
+    traits: { partition: "queue", effect: "informs", waits: false, traced: false },
     since: "0.8.0",
     help: "Replace the payload or the metadata of a leased task, for its later deliveries.",
     request: {
@@ -343,23 +333,20 @@ export const queueVerbs = defineVerbs(common, {
   },
   "queue.cancel": {
     kind: "write",
-    traits: { partition: "queue", effect: "drains", waits: false, traced: false, level: 1 },
+    traits: { partition: "queue", effect: "drains", waits: false, traced: false },
     since,
     help: "Cancel and remove a task in any state. If it is leased, its consumer loses the lease.",
     request: {
       queue,
       ...target,
-      state: choice(listedStates, "cancel the task only if it is in this state").featureOption(
-        "taskSelection",
-        "STATE",
-      ),
+      state: choice(listedStates, "cancel the task only if it is in this state").option("STATE"),
     },
     response: { cancelled: flag("false if the queue has no such task") },
     errors: ["NOQUEUE"],
   },
   "queue.move": {
     kind: "write",
-    traits: { partition: "queue", effect: "configures", waits: false, traced: false, level: 1 },
+    traits: { partition: "queue", effect: "configures", waits: false, traced: false },
     since,
     help: "Change the queue, priority or delivery time of a task. The task must not be leased. A dead task is revived.",
     request: {
@@ -372,14 +359,14 @@ export const queueVerbs = defineVerbs(common, {
       state: choice(
         ["waiting", "delayed", "dead"],
         "move the task only if it is in this state",
-      ).featureOption("taskSelection", "STATE"),
+      ).option("STATE"),
     },
     response: { moved: flag("always true") },
     errors: [...pushErrors, "NOTASK", "TASKLEASED", "CROSSSLOT", "EXISTS"],
   },
   "queue.task": {
     kind: "read",
-    traits: { partition: "queue", effect: "none", waits: true, traced: false, level: 1 },
+    traits: { partition: "queue", effect: "none", waits: true, traced: false },
     since,
     help: "Show the state, progress, failures and result of a task. With WAIT, block until the task ends.",
     request: { queue, ...target, waitMs: taking.waitMs },
@@ -388,7 +375,7 @@ export const queueVerbs = defineVerbs(common, {
   },
   "queue.events": {
     kind: "read",
-    traits: { partition: "queue", effect: "none", waits: true, traced: false, level: 1 },
+    traits: { partition: "queue", effect: "none", waits: true, traced: false },
     since,
     help: "List the events of a queue, oldest first. The queue must have KEEP set. With WAIT, block until there is an event.",
     request: {
@@ -411,7 +398,7 @@ export const queueVerbs = defineVerbs(common, {
   },
   "queue.peek": {
     kind: "read",
-    traits: { partition: "queue", effect: "none", waits: false, traced: false, level: 1 },
+    traits: { partition: "queue", effect: "none", waits: false, traced: false },
     help: "List or search tasks without leasing them.",
     request: {
       queue,
@@ -424,18 +411,15 @@ export const queueVerbs = defineVerbs(common, {
         "task to start after; if it is no longer listed, tasks with higher numbers are returned, but the waiting tasks of a queue with priorities may begin again",
       ).option("AFTER"),
       match,
-      newest: flag("list the highest task numbers first").featureOption("taskSearch", "NEWEST"),
+      newest: flag("list the highest task numbers first").option("NEWEST"),
       previewBytes,
-      holders: flag("show who holds each leased task, and since when").featureOption(
-        "leaseOrigins",
-        "HOLDERS",
-      ),
+      holders: flag("show who holds each leased task, and since when").option("HOLDERS"),
       offset: count(
         "list in order of task number, and skip this many tasks; not with MATCH",
-      ).featureOption("taskOffsets", "OFFSET"),
+      ).option("OFFSET"),
       hasPriority: onOff(
         "only the waiting tasks with a priority other than 0, or only those with 0, in order of task number",
-      ).featureOption("taskOffsets", "HASPRIORITY"),
+      ).option("HASPRIORITY"),
     },
     response: {
       tasks: list(peekedTask),
@@ -447,12 +431,11 @@ export const queueVerbs = defineVerbs(common, {
   },
   "queue.count": {
     kind: "read",
-    traits: { partition: "queue", effect: "none", waits: false, traced: false, level: 1 },
+    traits: { partition: "queue", effect: "none", waits: false, traced: false },
     help: "Count the tasks of a queue by state.",
     request: {
       queue,
-      priority: priority.featureOption(
-        "taskSelection",
+      priority: priority.option(
         "PRIORITY",
         "of the waiting tasks, count only those with this priority",
       ),
@@ -462,7 +445,7 @@ export const queueVerbs = defineVerbs(common, {
   },
   "queue.stats": {
     kind: "read",
-    traits: { partition: "queue", effect: "none", waits: false, traced: false, level: 1 },
+    traits: { partition: "queue", effect: "none", waits: false, traced: false },
     help: "Show the settings and task counts of a queue.",
     request: {
       queue,
@@ -473,14 +456,14 @@ export const queueVerbs = defineVerbs(common, {
   },
   "queue.list": {
     kind: "read",
-    traits: { partition: "all", effect: "none", waits: false, traced: false, level: 1 },
+    traits: { partition: "all", effect: "none", waits: false, traced: false },
     help: "List queues by name, with their settings and task counts.",
     request: page,
     response: { queues: list(object(without(stats, "health"))) },
   },
   "queue.purge": {
     kind: "admin",
-    traits: { partition: "queue", effect: "drains", waits: false, traced: false, level: 1 },
+    traits: { partition: "queue", effect: "drains", waits: false, traced: false },
     help: "Delete all waiting and delayed tasks, all dead tasks, or all done tasks. Leased tasks are kept, unless their holder returns them as unstarted.",
     request: {
       queue,
@@ -488,17 +471,14 @@ export const queueVerbs = defineVerbs(common, {
         ["waiting", "dead", "done"],
         "tasks to delete: waiting (default; includes delayed tasks), dead, or done (includes all results and events)",
       ).option("STATE"),
-      keepDelayed: flag("delete the waiting tasks, but not the delayed ones").featureOption(
-        "taskSelection",
-        "KEEPDELAYED",
-      ),
+      keepDelayed: flag("delete the waiting tasks, but not the delayed ones").option("KEEPDELAYED"),
     },
     response: { count: count("number of tasks deleted") },
     errors: ["NOQUEUE"],
   },
   "queue.pause": {
     kind: "admin",
-    traits: { partition: "queue", effect: "drains", waits: false, traced: false, level: 1 },
+    traits: { partition: "queue", effect: "drains", waits: false, traced: false },
     help: "Stop delivering tasks until the queue is resumed.",
     request: { queue },
     response: { changed },
@@ -506,7 +486,7 @@ export const queueVerbs = defineVerbs(common, {
   },
   "queue.resume": {
     kind: "admin",
-    traits: { partition: "queue", effect: "drains", waits: false, traced: false, level: 1 },
+    traits: { partition: "queue", effect: "drains", waits: false, traced: false },
     help: "Resume delivering tasks from a paused queue.",
     request: { queue },
     response: { changed },
@@ -514,7 +494,7 @@ export const queueVerbs = defineVerbs(common, {
   },
   "queue.ondead": {
     kind: "write",
-    traits: { partition: "queue", effect: "drains", waits: false, traced: false, level: 4 },
+    traits: { partition: "queue", effect: "drains", waits: false, traced: false },
     since: "0.7.0",
     help: "For workers: record that a worker has a hook for dead tasks, so that they are kept for it.",
     request: { queue },
@@ -523,7 +503,7 @@ export const queueVerbs = defineVerbs(common, {
   },
   "queue.deaths": {
     kind: "read",
-    traits: { partition: "queue", effect: "none", waits: true, traced: false, level: 4 },
+    traits: { partition: "queue", effect: "none", waits: true, traced: false },
     since: "0.7.0",
     help: "For workers: list the dead tasks whose hook can start. With WAIT, block until there is one, or until ONDEAD is off.",
     request: { queue, count: taking.count, waitMs: taking.waitMs },
@@ -536,7 +516,7 @@ export const queueVerbs = defineVerbs(common, {
   },
   "queue.report": {
     kind: "write",
-    traits: { partition: "queue", effect: "drains", waits: false, traced: false, level: 4 },
+    traits: { partition: "queue", effect: "drains", waits: false, traced: false },
     since: "0.7.0",
     help: "For workers: record a step of the hooks of dead tasks. Of several workers, one can start a hook; the others find the task in lost.",
     request: {
@@ -553,23 +533,23 @@ export const queueVerbs = defineVerbs(common, {
   },
   "queue.revive": {
     kind: "admin",
-    traits: { partition: "queue", effect: "drains", waits: false, traced: false, level: 1 },
+    traits: { partition: "queue", effect: "drains", waits: false, traced: false },
     help: "Requeue the dead tasks of a queue, including those in its dead-letter queue.",
     request: {
       queue,
       task: task.option("TASK", "revive only this task"),
-      key: key.featureOption("taskKeys", "KEY", "revive only the newest dead task with this key"),
+      key: key.option("KEY", "revive only the newest dead task with this key"),
       match,
       keepDeliveries: flag(
         "keep the count of deliveries, so that a task at its limit gets one more attempt",
-      ).featureOption("taskSelection", "KEEPDELIVERIES"),
+      ).option("KEEPDELIVERIES"),
     },
     response: { count: count("number of tasks revived") },
     errors: ["NOQUEUE", "EXISTS"],
   },
   "queue.retry": {
     kind: "admin",
-    traits: { partition: "queue", effect: "drains", waits: false, traced: false, level: 5 },
+    traits: { partition: "queue", effect: "drains", waits: false, traced: false },
     since: "0.8.0",
     help: "Make all tasks that wait for a retry due now. Planned tasks keep their times.",
     request: { queue },

@@ -31,7 +31,7 @@ const common = { group: "records", since: "0.1.0" } as const;
 export const recordVerbs = defineVerbs(common, {
   "record.set": {
     kind: "write",
-    traits: { partition: "key", effect: "adds", waits: false, traced: false, level: 1 },
+    traits: { partition: "key", effect: "adds", waits: false, traced: false },
     help: "Write a record, optionally under one condition.",
     request: {
       key,
@@ -46,14 +46,14 @@ export const recordVerbs = defineVerbs(common, {
   },
   "record.delete": {
     kind: "write",
-    traits: { partition: "key", effect: "drains", waits: false, traced: false, level: 1 },
+    traits: { partition: "key", effect: "drains", waits: false, traced: false },
     help: "Delete a record.",
     request: { key, ifVersion },
     response: status,
   },
   "record.get": {
     kind: "read",
-    traits: { partition: "key", effect: "none", waits: false, traced: false, level: 1 },
+    traits: { partition: "key", effect: "none", waits: false, traced: false },
     help: "Read a record.",
     request: { key },
     response: {
@@ -64,7 +64,7 @@ export const recordVerbs = defineVerbs(common, {
   },
   "record.check": {
     kind: "write",
-    traits: { partition: "key", effect: "none", waits: false, traced: false, level: 1 },
+    traits: { partition: "key", effect: "none", waits: false, traced: false },
     since: "0.2.0",
     help: "In a group: abort the atomic group unless the record has this version.",
     request: { key, ifVersion: version.with({ word: "IFVERSION" }) },

@@ -64,13 +64,8 @@ export function isPending(state: ResponseOf<"queue.task">["state"]): boolean {
 /** Whether a peek examines only a part of the queue, and returns the cursor `next`. */
 export function isSearch(request: RequestOf<"queue.peek">): boolean {
   const { match, newest, state } = request;
-  if (isRange(request)) return true;
+  if (request.offset !== undefined || request.hasPriority !== undefined) return true;
   return match !== undefined || newest === true || state === "done" || state === "any";
-}
-
-/** Whether a search selects tasks by their position or their priority. */
-export function isRange({ offset, hasPriority }: RequestOf<"queue.peek">): boolean {
-  return offset !== undefined || hasPriority !== undefined;
 }
 
 /** Returns the number or the key that names a task. Throws TrubaError BADVALUE. */

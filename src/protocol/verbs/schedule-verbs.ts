@@ -111,7 +111,7 @@ const common = { group: "schedules", since: "0.4.0" } as const;
 export const scheduleVerbs = defineVerbs(common, {
   "schedule.create": {
     kind: "admin",
-    traits: { partition: "schedule", effect: "adds", waits: false, traced: false, level: 1 },
+    traits: { partition: "schedule", effect: "adds", waits: false, traced: false },
     help: "Create or replace a schedule. Specify one target (QUEUE, KIND or WORKFLOW), and one of CRON, EVERY and AT.",
     request: {
       ...named,
@@ -126,27 +126,24 @@ export const scheduleVerbs = defineVerbs(common, {
         "GROUP",
         "group of the tasks or runs, so that they do not overlap; for runs, the schedule's name or its {tag}",
       ),
-      everyMs: everyMs.featureOption("scheduleIntervals", "EVERY"),
-      overlap: overlap.featureOption("scheduleOverlap", "OVERLAP"),
-      fixedTimes: fixedTimes.featureOption("scheduleFixedTimes", "FIXEDTIMES"),
-      immediately: flag(
-        "also fire now, if the schedule is new or its timing changes",
-      ).featureOption("scheduleStarts", "IMMEDIATELY"),
-      restart: flag("count the due times from now, as if the timing had changed").featureOption(
-        "scheduleStarts",
-        "RESTART",
+      everyMs: everyMs.option("EVERY"),
+      overlap: overlap.option("OVERLAP"),
+      fixedTimes: fixedTimes.option("FIXEDTIMES"),
+      immediately: flag("also fire now, if the schedule is new or its timing changes").option(
+        "IMMEDIATELY",
       ),
+      restart: flag("count the due times from now, as if the timing had changed").option("RESTART"),
       ...taskProfile,
       ...keepRules,
-      maxLosses: maxLosses.featureOption("taskLosses", "MAXLOSSES"),
-      aligned: aligned.featureOption("alignedIntervals", "ALIGNED"),
+      maxLosses: maxLosses.option("MAXLOSSES"),
+      aligned: aligned.option("ALIGNED"),
     },
     response: { created: flag("false if an existing schedule was replaced") },
     errors: [...targetErrors, "TOOLARGE", "TOOMANY"],
   },
   "schedule.get": {
     kind: "read",
-    traits: { partition: "schedule", effect: "none", waits: false, traced: false, level: 1 },
+    traits: { partition: "schedule", effect: "none", waits: false, traced: false },
     help: "Show a schedule and its payload.",
     request: named,
     response: {
@@ -166,14 +163,14 @@ export const scheduleVerbs = defineVerbs(common, {
   },
   "schedule.list": {
     kind: "read",
-    traits: { partition: "all", effect: "none", waits: false, traced: false, level: 1 },
+    traits: { partition: "all", effect: "none", waits: false, traced: false },
     help: "List schedules by name, optionally for one target only.",
     request: { ...target, ...page },
     response: { schedules: list(object(info)) },
   },
   "schedule.pause": {
     kind: "admin",
-    traits: { partition: "schedule", effect: "drains", waits: false, traced: false, level: 1 },
+    traits: { partition: "schedule", effect: "drains", waits: false, traced: false },
     help: "Stop a schedule from firing until it is resumed.",
     request: named,
     response: { changed },
@@ -181,7 +178,7 @@ export const scheduleVerbs = defineVerbs(common, {
   },
   "schedule.resume": {
     kind: "admin",
-    traits: { partition: "schedule", effect: "configures", waits: false, traced: false, level: 1 },
+    traits: { partition: "schedule", effect: "configures", waits: false, traced: false },
     help: "Resume a paused schedule. A repeating schedule skips the firings that it missed while paused.",
     request: named,
     response: { changed },
@@ -189,7 +186,7 @@ export const scheduleVerbs = defineVerbs(common, {
   },
   "schedule.run": {
     kind: "admin",
-    traits: { partition: "schedule", effect: "adds", waits: false, traced: false, level: 1 },
+    traits: { partition: "schedule", effect: "adds", waits: false, traced: false },
     help: "Fire a schedule once immediately, even if it is paused. Its due times do not change.",
     request: named,
     response: {
@@ -201,7 +198,7 @@ export const scheduleVerbs = defineVerbs(common, {
   },
   "schedule.delete": {
     kind: "admin",
-    traits: { partition: "schedule", effect: "drains", waits: false, traced: false, level: 1 },
+    traits: { partition: "schedule", effect: "drains", waits: false, traced: false },
     help: "Delete a schedule. The tasks, sessions and runs that it created are kept.",
     request: named,
     response: { deleted: flag("false if the schedule did not exist") },

@@ -119,7 +119,7 @@ const common = { group: "sessions", since: "0.2.0" } as const;
 export const sessionVerbs = defineVerbs(common, {
   "session.new": {
     kind: "write",
-    traits: { partition: "tag", effect: "adds", waits: false, traced: true, level: 1 },
+    traits: { partition: "tag", effect: "adds", waits: false, traced: true },
     help: "Open a session.",
     request: {
       kind: kind.with({ help: "session kind, which determines the handler, delays and limits" }),
@@ -139,7 +139,7 @@ export const sessionVerbs = defineVerbs(common, {
   },
   "session.append": {
     kind: "write",
-    traits: { partition: "session", effect: "advances", waits: false, traced: true, level: 1 },
+    traits: { partition: "session", effect: "advances", waits: false, traced: true },
     help: "Append a record to a session.",
     request: { session, epoch, data: bytes("the record") },
     response: { ...length, signals },
@@ -147,7 +147,7 @@ export const sessionVerbs = defineVerbs(common, {
   },
   "session.replace": {
     kind: "write",
-    traits: { partition: "session", effect: "advances", waits: false, traced: true, level: 1 },
+    traits: { partition: "session", effect: "advances", waits: false, traced: true },
     help: "Replace all records of a session with one record.",
     request: { session, epoch, data: bytes("the record") },
     response: { ...length, signals },
@@ -155,22 +155,19 @@ export const sessionVerbs = defineVerbs(common, {
   },
   "session.touch": {
     kind: "write",
-    traits: { partition: "session", effect: "drains", waits: false, traced: false, level: 1 },
+    traits: { partition: "session", effect: "drains", waits: false, traced: false },
     help: "Keep a session active by restarting its silence timeout. In MULTI: abort the transaction unless the epoch is still current.",
     request: {
       session,
       epoch,
-      begin: flag("For workers: a provisional delivery counts from now on").featureOption(
-        "isolation",
-        "BEGIN",
-      ),
+      begin: flag("For workers: a provisional delivery counts from now on").option("BEGIN"),
     },
     response: { dueAtMs: moment("when the session will count as hung"), signals },
     errors: ownerErrors,
   },
   "session.reclaim": {
     kind: "take",
-    traits: { partition: "session", effect: "drains", waits: false, traced: false, level: 3 },
+    traits: { partition: "session", effect: "drains", waits: false, traced: false },
     since: "0.6.0",
     help: "For workers: after reconnecting, make this connection the owner of an active session or run. Its epoch does not change, and its silence timeout restarts.",
     request: { session, epoch },
@@ -179,7 +176,7 @@ export const sessionVerbs = defineVerbs(common, {
   },
   "session.delete": {
     kind: "write",
-    traits: { partition: "session", effect: "settles", waits: false, traced: true, level: 1 },
+    traits: { partition: "session", effect: "settles", waits: false, traced: true },
     help: "Finish and delete a session, as its owner.",
     request: { session, epoch },
     response: {
@@ -192,7 +189,7 @@ export const sessionVerbs = defineVerbs(common, {
   },
   "session.store": {
     kind: "write",
-    traits: { partition: "session", effect: "settles", waits: false, traced: true, level: 1 },
+    traits: { partition: "session", effect: "settles", waits: false, traced: true },
     help: "Store a session for later. It is delivered to its handler when it is due.",
     request: {
       session,
@@ -205,7 +202,7 @@ export const sessionVerbs = defineVerbs(common, {
   },
   "session.turn": {
     kind: "write",
-    traits: { partition: "session", effect: "advances", waits: false, traced: true, level: 2 },
+    traits: { partition: "session", effect: "advances", waits: false, traced: true },
     since: "0.5.0",
     help: "Append records and set the session's next state in one write. New records or a sleep reset the repeat count.",
     request: {
@@ -244,7 +241,7 @@ export const sessionVerbs = defineVerbs(common, {
   },
   "session.signal": {
     kind: "write",
-    traits: { partition: "session", effect: "informs", waits: false, traced: true, level: 1 },
+    traits: { partition: "session", effect: "informs", waits: false, traced: true },
     since: "0.4.0",
     help: "Wake a stored session. If the session is active, its owner is shown the signal, and the session wakes as soon as it is stored.",
     request: {
@@ -257,7 +254,7 @@ export const sessionVerbs = defineVerbs(common, {
   },
   "session.take": {
     kind: "take",
-    traits: { partition: "all", effect: "drains", waits: true, traced: false, level: 1 },
+    traits: { partition: "all", effect: "drains", waits: true, traced: false },
     help: "Take due sessions for handling. With WAIT, block until a session is due.",
     request: { kinds, ...taking },
     response: {
@@ -267,7 +264,7 @@ export const sessionVerbs = defineVerbs(common, {
   },
   "session.get": {
     kind: "read",
-    traits: { partition: "session", effect: "none", waits: false, traced: false, level: 1 },
+    traits: { partition: "session", effect: "none", waits: false, traced: false },
     help: "Show a session and its records.",
     request: { session },
     response: { ...info, records, signals, lastStack: stack.optional() },
@@ -275,7 +272,7 @@ export const sessionVerbs = defineVerbs(common, {
   },
   "session.list": {
     kind: "read",
-    traits: { partition: "all", effect: "none", waits: false, traced: false, level: 1 },
+    traits: { partition: "all", effect: "none", waits: false, traced: false },
     help: "List sessions, ordered by partition and id.",
     request: {
       state: state.option("STATE", "list only sessions in this state"),
@@ -297,7 +294,7 @@ export const sessionVerbs = defineVerbs(common, {
   },
   "session.revive": {
     kind: "admin",
-    traits: { partition: "session", effect: "drains", waits: false, traced: false, level: 1 },
+    traits: { partition: "session", effect: "drains", waits: false, traced: false },
     help: "Revive a dead session, making it due immediately.",
     request: { session },
     response: storedResponse,
@@ -305,7 +302,7 @@ export const sessionVerbs = defineVerbs(common, {
   },
   "session.remove": {
     kind: "write",
-    traits: { partition: "session", effect: "drains", waits: false, traced: false, level: 2 },
+    traits: { partition: "session", effect: "drains", waits: false, traced: false },
     since: "0.5.0",
     help: "Remove a session in any state, even if it has an owner.",
     request: { session, kind: ofKind },
@@ -314,7 +311,7 @@ export const sessionVerbs = defineVerbs(common, {
   },
   "session.createkind": {
     kind: "admin",
-    traits: { partition: "all", effect: "configures", waits: false, traced: false, level: 2 },
+    traits: { partition: "all", effect: "configures", waits: false, traced: false },
     since: "0.5.0",
     help: "Create a session kind unless it exists. A kind defined in a node's configuration keeps its configured settings.",
     request: {
@@ -337,7 +334,7 @@ export const sessionVerbs = defineVerbs(common, {
   },
   "session.closekind": {
     kind: "admin",
-    traits: { partition: "all", effect: "configures", waits: false, traced: false, level: 1 },
+    traits: { partition: "all", effect: "configures", waits: false, traced: false },
     since: "0.4.0",
     help: "Close a session kind to new sessions. Existing sessions are still delivered. The kind reopens when it is created again, or when a node that configures it starts.",
     request: {
@@ -348,7 +345,7 @@ export const sessionVerbs = defineVerbs(common, {
   },
   "session.kinds": {
     kind: "read",
-    traits: { partition: "all", effect: "none", waits: false, traced: false, level: 1 },
+    traits: { partition: "all", effect: "none", waits: false, traced: false },
     help: "List the session kinds and their settings.",
     request: {},
     response: { kinds: list(kindInfo) },

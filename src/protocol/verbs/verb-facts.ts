@@ -6,7 +6,7 @@
  */
 import { assert } from "../../base/assert.ts";
 import type { ErrorCode } from "../../base/errors.ts";
-import type { Level } from "../../base/feature-level.ts";
+import type { maxLevel } from "../../base/feature-level.ts";
 import { Field, type FieldFacts, type Fields, type ValuesOf } from "./field.ts";
 
 export interface VerbField extends FieldFacts {
@@ -48,8 +48,8 @@ export interface Traits {
   readonly waits: boolean;
   /** Whether a call of the library gets an OpenTelemetry span. */
   readonly traced: boolean;
-  /** The feature level that the verb needs. */
-  readonly level: Level;
+  /** Set if the previous release lacks the verb, so that it waits for this version's level. */
+  readonly level?: typeof maxLevel;
 }
 
 interface VerbRow {

@@ -303,17 +303,14 @@ export const retryRequest = {
   ...named,
   force: flag(
     "retry even if the run would fail again with unchanged code, or would repeat the steps of a cancelled or removed child",
-  ).featureOption("retryCheck", "FORCE"),
+  ).option("FORCE"),
   from: text(
     "run this call again, and all that were made after it ended, such as charge, charge#2 or step:charge",
     {
       format: (field, label) => checkedLabel(field, label, 2 * limits.callNameMaxBytes),
     },
-  ).featureOption("goingBack", "FROM"),
-  only: json("repeat exactly these calls, as a JSON array of their names").featureOption(
-    "exactRetry",
-    "ONLY",
-  ),
+  ).option("FROM"),
+  only: json("repeat exactly these calls, as a JSON array of their names").option("ONLY"),
 };
 export const retryErrors = [
   "NORUN",

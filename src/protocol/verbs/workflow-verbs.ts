@@ -60,7 +60,7 @@ const common = { group: "workflows", since: "0.5.0" } as const;
 export const workflowVerbs = defineVerbs(common, {
   "workflow.start": {
     kind: "write",
-    traits: { partition: "id", effect: "adds", waits: false, traced: true, level: 2 },
+    traits: { partition: "id", effect: "adds", waits: false, traced: true },
     help: "Start a workflow run, unless one with the same id and input exists.",
     request: {
       workflow,
@@ -75,24 +75,21 @@ export const workflowVerbs = defineVerbs(common, {
         code: "BADSESSION",
       }).option("PARENT"),
       traceparent: traceparent.option("TRACEPARENT", "W3C trace context for the run's spans"),
-      delayMs: duration("delay before the run begins", { max: limits.delayMaxMs }).featureOption(
-        "timedRuns",
-        "DELAY",
-      ),
+      delayMs: duration("delay before the run begins", { max: limits.delayMaxMs }).option("DELAY"),
       timeoutMs: duration("cancel the run if it is still open this long after its delay", {
         min: 1,
         max: limits.delayMaxMs,
-      }).featureOption("timedRuns", "TIMEOUT"),
+      }).option("TIMEOUT"),
       group: text("runs of one group execute one at a time, in order; it must be the id's {tag}", {
         format: checkTag,
-      }).featureOption("runGroups", "GROUP"),
+      }).option("GROUP"),
     },
     response: { id, created: flag("false if the run already existed") },
     errors: ["NOWORKFLOW", "EXISTS", "TOOMANY", "BADJSON", "TOOLARGE", "SESSIONTOOLONG"],
   },
   "workflow.signal": {
     kind: "write",
-    traits: { partition: "id", effect: "informs", waits: false, traced: true, level: 2 },
+    traits: { partition: "id", effect: "informs", waits: false, traced: true },
     help: "Send a signal to a run. The signal is kept until the run's code waits for it.",
     request: {
       ...named,
@@ -101,19 +98,14 @@ export const workflowVerbs = defineVerbs(common, {
         example: "approved",
       }),
       data: json("value of the signal, as JSON", { example: '{"by":"ann"}' }).option("DATA"),
-      start: input.featureOption(
-        "signalWithStart",
+      start: input.option(
         "START",
         "start the run with this JSON input if it is missing, or ends without consuming the signal",
       ),
-      version: version.featureOption(
-        "signalWithStart",
-        "VERSION",
-        "code version for a run that the signal starts",
-      ),
+      version: version.option("VERSION", "code version for a run that the signal starts"),
       create: flag(
         "when starting a run, create the workflow if no worker has defined it yet",
-      ).featureOption("signalWithStart", "CREATE"),
+      ).option("CREATE"),
     },
     response: {
       state,
@@ -127,7 +119,7 @@ export const workflowVerbs = defineVerbs(common, {
   "workflow.ask": {
     kind: "admin",
     since: "0.7.0",
-    traits: { partition: "id", effect: "informs", waits: true, traced: false, level: 4 },
+    traits: { partition: "id", effect: "informs", waits: true, traced: false },
     help: "Ask a run a question, and wait for its answer. A repeat with the same request id gets the same outcome.",
     request: {
       ...named,
@@ -154,7 +146,7 @@ export const workflowVerbs = defineVerbs(common, {
   "workflow.answer": {
     kind: "read",
     since: "0.7.0",
-    traits: { partition: "id", effect: "none", waits: true, traced: false, level: 4 },
+    traits: { partition: "id", effect: "none", waits: true, traced: false },
     help: "Show the answer to an earlier question. With WAIT, block while it is pending or taken.",
     request: { ...named, question, waitMs },
     response: answer,
@@ -163,14 +155,14 @@ export const workflowVerbs = defineVerbs(common, {
   "workflow.forget": {
     kind: "admin",
     since: "0.7.0",
-    traits: { partition: "id", effect: "drains", waits: false, traced: false, level: 4 },
+    traits: { partition: "id", effect: "drains", waits: false, traced: false },
     help: "Delete the stored answer or error of a question before it expires. Asking again with the same id then creates a new question.",
     request: { ...named, question },
     response: { removed: flag("false if the question is unknown, or may still be answered") },
   },
   "workflow.get": {
     kind: "read",
-    traits: { partition: "id", effect: "none", waits: false, traced: false, level: 2 },
+    traits: { partition: "id", effect: "none", waits: false, traced: false },
     help: "Show a run, its steps and what it is waiting for.",
     request: named,
     response: {
@@ -217,7 +209,7 @@ export const workflowVerbs = defineVerbs(common, {
   "workflow.items": {
     kind: "read",
     since: "0.7.0",
-    traits: { partition: "id", effect: "none", waits: false, traced: false, level: 4 },
+    traits: { partition: "id", effect: "none", waits: false, traced: false },
     help: "List the items of a run's map, in the order in which they have started.",
     request: {
       ...named,
@@ -232,7 +224,7 @@ export const workflowVerbs = defineVerbs(common, {
   "workflow.item": {
     kind: "read",
     since: "0.7.0",
-    traits: { partition: "id", effect: "none", waits: false, traced: false, level: 4 },
+    traits: { partition: "id", effect: "none", waits: false, traced: false },
     help: "Show one item of a run's map, with its steps.",
     request: { ...named, map, key: item.key },
     response: {
@@ -247,7 +239,7 @@ export const workflowVerbs = defineVerbs(common, {
   },
   "workflow.result": {
     kind: "read",
-    traits: { partition: "id", effect: "none", waits: true, traced: false, level: 2 },
+    traits: { partition: "id", effect: "none", waits: true, traced: false },
     help: "Show the result of a run. With WAIT, block until the run is done, failed or cancelled.",
     request: { ...named, waitMs },
     response: {
@@ -263,7 +255,7 @@ export const workflowVerbs = defineVerbs(common, {
   "workflow.events": {
     kind: "read",
     since: "0.6.0",
-    traits: { partition: "id", effect: "none", waits: true, traced: false, level: 3 },
+    traits: { partition: "id", effect: "none", waits: true, traced: false },
     help: "List what the steps of a run have emitted, oldest first. With WAIT, block until there is an event or the run ends.",
     request: {
       ...named,
@@ -289,7 +281,7 @@ export const workflowVerbs = defineVerbs(common, {
   },
   "workflow.list": {
     kind: "read",
-    traits: { partition: "all", effect: "none", waits: false, traced: false, level: 2 },
+    traits: { partition: "all", effect: "none", waits: false, traced: false },
     help: "List the runs of a workflow. They are ordered by partition and then oldest first, unless NEWEST is given.",
     request: {
       workflow,
@@ -299,7 +291,7 @@ export const workflowVerbs = defineVerbs(common, {
       count: page.count,
       prefix: text("list only runs whose id begins with this text", {
         format: (field, start) => start === "" || checkedLabel(field, start, limits.runIdMaxBytes),
-      }).featureOption("runSearch", "PREFIX"),
+      }).option("PREFIX"),
     },
     response: {
       runs: list(object(info)),
@@ -310,16 +302,16 @@ export const workflowVerbs = defineVerbs(common, {
   },
   "workflow.cancel": {
     kind: "write",
-    traits: { partition: "id", effect: "configures", waits: false, traced: true, level: 2 },
+    traits: { partition: "id", effect: "configures", waits: false, traced: true },
     help: "Ask a run to stop and to undo its completed steps.",
     request: {
       ...named,
       graceMs: duration(
         "longest wait for steps that ignore their signal, also in children (default: no limit)",
-      ).featureOption("scopes", "GRACE"),
+      ).option("GRACE"),
       defaultGraceMs: duration(
         "for workers: the grace of steps that have none of their own",
-      ).featureOption("boundedCancel", "DEFAULTGRACE"),
+      ).option("DEFAULTGRACE"),
     },
     response: {
       cancelled: flag("false if the run has finished, or a repeated cancel changes nothing"),
@@ -329,7 +321,7 @@ export const workflowVerbs = defineVerbs(common, {
   },
   "workflow.retry": {
     kind: "write",
-    traits: { partition: "id", effect: "drains", waits: false, traced: true, level: 2 },
+    traits: { partition: "id", effect: "drains", waits: false, traced: true },
     help: "Repeat the failed calls of a failed run, or retry a blocked run immediately. With ONLY, a failed, blocked or waiting run repeats the named calls; with FROM, it goes back to a call.",
     request: retryRequest,
     response: { state },
@@ -338,14 +330,11 @@ export const workflowVerbs = defineVerbs(common, {
   "workflow.dryrun": {
     kind: "read",
     since: "0.7.0",
-    traits: { partition: "id", effect: "none", waits: false, traced: false, level: 4 },
+    traits: { partition: "id", effect: "none", waits: false, traced: false },
     help: "List the calls that a retry with the same options would repeat or set aside, without changing anything.",
     request: {
       ...retryRequest,
-      cancel: flag("list what a cancel would undo, instead of a retry").featureOption(
-        "cancelDryRun",
-        "CANCEL",
-      ),
+      cancel: flag("list what a cancel would undo, instead of a retry").option("CANCEL"),
     },
     response: {
       calls: list(object(retriedCall), "the calls of the run, and then those of its children"),
@@ -359,21 +348,21 @@ export const workflowVerbs = defineVerbs(common, {
   },
   "workflow.remove": {
     kind: "write",
-    traits: { partition: "id", effect: "drains", waits: false, traced: false, level: 2 },
+    traits: { partition: "id", effect: "drains", waits: false, traced: false },
     help: "Remove a run in any state. Its steps are not undone.",
     request: named,
     response: { removed: flag("false if there is no such run") },
   },
   "workflow.definitions": {
     kind: "read",
-    traits: { partition: "all", effect: "none", waits: false, traced: false, level: 1 },
+    traits: { partition: "all", effect: "none", waits: false, traced: false },
     help: "List the workflows, with their settings and run counts by state.",
     request: {},
     response: { workflows: list(object(definition)) },
   },
   "workflow.define": {
     kind: "admin",
-    traits: { partition: "all", effect: "configures", waits: false, traced: false, level: 2 },
+    traits: { partition: "all", effect: "configures", waits: false, traced: false },
     help: "Create a workflow unless it exists. Workers do this when they start.",
     request: {
       workflow,
@@ -385,9 +374,9 @@ export const workflowVerbs = defineVerbs(common, {
       alter: flag(
         "update the workflow if it exists; omitted settings are reset to their defaults",
       ).option("ALTER"),
-      eventsBytes: settings.eventsBytes.featureOption("runEvents", "EVENTSBYTES"),
-      keepFailedMs: settings.keepFailedMs.featureOption("keepFailed", "KEEPFAILED"),
-      keepFailedCount: settings.keepFailedCount.featureOption("keepFailed", "KEEPFAILEDCOUNT"),
+      eventsBytes: settings.eventsBytes.option("EVENTSBYTES"),
+      keepFailedMs: settings.keepFailedMs.option("KEEPFAILED"),
+      keepFailedCount: settings.keepFailedCount.option("KEEPFAILEDCOUNT"),
     },
     response: { created: flag("false if the workflow already existed") },
     errors: ["EXISTS", "TOOMANY"],
@@ -395,7 +384,7 @@ export const workflowVerbs = defineVerbs(common, {
   "workflow.delete": {
     kind: "admin",
     since: "0.6.0",
-    traits: { partition: "all", effect: "drains", waits: false, traced: false, level: 3 },
+    traits: { partition: "all", effect: "drains", waits: false, traced: false },
     help: "Delete a workflow and its finished runs. It must have no other runs and no schedules.",
     request: { workflow },
     response: { deleted: flag("false if there is no such workflow") },
@@ -403,7 +392,7 @@ export const workflowVerbs = defineVerbs(common, {
   },
   "workflow.history": {
     kind: "read",
-    traits: { partition: "id", effect: "none", waits: false, traced: false, level: 2 },
+    traits: { partition: "id", effect: "none", waits: false, traced: false },
     help: "Show the raw history records of a run, for replaying it.",
     request: named,
     response: { state, version, records },
@@ -412,7 +401,7 @@ export const workflowVerbs = defineVerbs(common, {
   "workflow.records": {
     kind: "read",
     since: "0.7.0",
-    traits: { partition: "session", effect: "none", waits: false, traced: false, level: 4 },
+    traits: { partition: "session", effect: "none", waits: false, traced: false },
     help: "For workers: read a page of the history of a run that was delivered with only its last records.",
     request: {
       session,
@@ -424,7 +413,7 @@ export const workflowVerbs = defineVerbs(common, {
   },
   "workflow.turn": {
     kind: "write",
-    traits: { partition: "session", effect: "advances", waits: false, traced: false, level: 2 },
+    traits: { partition: "session", effect: "advances", waits: false, traced: false },
     help: "For workers: append records to a run's history and set its next state.",
     request: {
       session,
@@ -443,24 +432,24 @@ export const workflowVerbs = defineVerbs(common, {
       data: json("the run's result or error, or the input for a restart, as JSON").option("DATA"),
       version: version.option("VERSION", "new code version, when restarting"),
       final: flag("mark a failed run as not retryable").option("FINAL"),
-      running: json(
-        "the steps that run after this turn, as the JSON of runningSteps",
-      ).featureOption("runningSteps", "RUNNING"),
+      running: json("the steps that run after this turn, as the JSON of runningSteps").option(
+        "RUNNING",
+      ),
       handled: json(
         "the failed children whose errors the code has received, as JSON objects with workflow and id",
-      ).featureOption("handledChildren", "HANDLED"),
+      ).option("HANDLED"),
       output: json(
         "events to add, as JSON: [number of those before them in this delivery, [type, call, attempt, value], …]",
-      ).featureOption("runEvents", "OUTPUT"),
+      ).option("OUTPUT"),
       replies: text(
         "replies to questions, one on each line: answered, rejected, interrupted or withdrawn, the question's id, and the JSON of its answer or error",
         { example: "answered add-1 7" },
-      ).featureOption("questions", "REPLIES"),
+      ).option("REPLIES"),
       rules: count(
         "the rules that these records rely on; only workers that announce them get the run",
         { min: 3, max: 3, example: 3 },
-      ).featureOption("runRules3", "RULES"),
-      attempts: attemptCounts.featureOption("maps", "ATTEMPTS"),
+      ).option("RULES"),
+      attempts: attemptCounts.option("ATTEMPTS"),
     },
     response: {
       ...pendingSignals,
@@ -471,7 +460,7 @@ export const workflowVerbs = defineVerbs(common, {
   "workflow.carry": {
     kind: "write",
     since: "0.7.0",
-    traits: { partition: "session", effect: "advances", waits: false, traced: false, level: 4 },
+    traits: { partition: "session", effect: "advances", waits: false, traced: false },
     help: "For workers: send a part of the first record of a run's next history. A turn that restarts the run without DATA joins the parts.",
     request: {
       session,
@@ -488,7 +477,7 @@ export const workflowVerbs = defineVerbs(common, {
   "workflow.emit": {
     kind: "admin",
     since: "0.6.0",
-    traits: { partition: "all", effect: "informs", waits: false, traced: false, level: 3 },
+    traits: { partition: "all", effect: "informs", waits: false, traced: false },
     help: "For workers: add events to several runs. Events that a run already has are skipped.",
     request: {
       runs: json("a JSON array with [session, epoch, OUTPUT as in a turn] for each run", {
@@ -501,7 +490,7 @@ export const workflowVerbs = defineVerbs(common, {
   "workflow.fail": {
     kind: "write",
     since: "0.6.0",
-    traits: { partition: "session", effect: "advances", waits: false, traced: false, level: 3 },
+    traits: { partition: "session", effect: "advances", waits: false, traced: false },
     help: "For workers: fail a waiting run whose code has continued outside a step.",
     request: {
       session,
@@ -512,7 +501,7 @@ export const workflowVerbs = defineVerbs(common, {
   "workflow.pushtask": {
     kind: "write",
     since: "0.6.0",
-    traits: { partition: "queue", effect: "adds", waits: false, traced: false, level: 3 },
+    traits: { partition: "queue", effect: "adds", waits: false, traced: false },
     help: "For workers: add a task whose end is reported to a run.",
     request: { queue, payload, ...replyAddress, ...without(pushOptions, "dedup") },
     response: { task },
@@ -521,18 +510,16 @@ export const workflowVerbs = defineVerbs(common, {
   "workflow.checktask": {
     kind: "write",
     since: "0.6.0",
-    traits: { partition: "queue", effect: "drains", waits: false, traced: false, level: 3 },
+    traits: { partition: "queue", effect: "drains", waits: false, traced: false },
     help: "For workers: ensure that a run gets a reply for its task, even if the task is lost.",
     request: {
       queue,
       ...replyAddress,
       cancel: flag("cancel the task").option("CANCEL"),
-      stop: flag("cancel the task, but let a consumer that holds it settle it first").featureOption(
-        "taskStops",
+      stop: flag("cancel the task, but let a consumer that holds it settle it first").option(
         "STOP",
       ),
-      graceMs: duration("how long STOP waits for that consumer (default: no limit)").featureOption(
-        "taskStops",
+      graceMs: duration("how long STOP waits for that consumer (default: no limit)").option(
         "GRACE",
       ),
     },
@@ -540,7 +527,7 @@ export const workflowVerbs = defineVerbs(common, {
   },
   "workflow.receipt": {
     kind: "write",
-    traits: { partition: "slot", effect: "advances", waits: false, traced: false, level: 2 },
+    traits: { partition: "slot", effect: "advances", waits: false, traced: false },
     help: "For workers: ensure that a run's atomic group is applied only once on another partition.",
     request: {
       receipt: callKey,

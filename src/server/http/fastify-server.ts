@@ -9,7 +9,6 @@ import { type FastifyInstance, type FastifyReply, type FastifyRequest, fastify }
 import { type RequestListener, createServer } from "node:http";
 import { createServer as createSecureServer } from "node:https";
 import { Readable } from "node:stream";
-import { isError } from "../../base/realm.ts";
 import { type Clock, delay } from "../../base/time/clock.ts";
 import { TrubaError, systemErrorCode, asError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
@@ -292,7 +291,7 @@ function asTrubaError(error: unknown): TrubaError | Error {
   const code = systemErrorCode(error);
   if (code === "FST_ERR_CTP_INVALID_MEDIA_TYPE")
     return new TrubaError("BADCONTENTTYPE", "the content type is not one (RFC 9110 §8.3)");
-  if (code?.startsWith("FST_ERR_CTP_") === true && isError(error))
+  if (code?.startsWith("FST_ERR_CTP_") === true && Error.isError(error))
     return new TrubaError("ERR", error.message);
   return asError(error);
 }

@@ -56,6 +56,7 @@ export abstract class ClientConnection implements Reader, ListedClient {
   process = "";
   libraryName = "";
   libraryVersion = "";
+  hasAskedHeartbeat = false;
   lastCommand = "";
   abstract readonly respVersion: 0 | 2 | 3;
   abstract readonly reply: ReplyBuffer;

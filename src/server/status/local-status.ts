@@ -1,7 +1,6 @@
 /** A node's own status. It comes from counters in memory, so reading it never waits. */
 import { present } from "../../base/present.ts";
 import { purgeAdvice } from "../../machines/value-holders.ts";
-import { upgradeNotice } from "../../node/upgrade.ts";
 import type { LocalStatus, Usage } from "../../protocol/node-status.ts";
 import { archiveStatus, archiveWarning } from "./archive-status.ts";
 import { databaseStatus } from "./database-status.ts";
@@ -27,7 +26,7 @@ export function localStatus({ node, version, deliveries }: ServerContext): Local
     logBytes: node.wal.statistics.diskBytes,
     handlers: deliveries?.status() ?? [],
     ...present({
-      upgrade: upgradeNotice(node),
+      upgrade: node.upgrade.notice,
       database: databaseStatus(node),
       logWarning: node.logWatch.pin?.warning,
       archive: archive && archiveStatus(archive),

@@ -32,7 +32,7 @@ export async function statusOf(
   const nodes = membersOf(context);
   return {
     ...localStatus(context),
-    ready: ready === true,
+    ready,
     startedAtMs: node.startedMs,
     timeMs,
     httpAddress: http.address,

@@ -8,6 +8,7 @@ import { hostname, tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, suite, test, type TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { must } from "../../../src/base/assert.ts";
 import { systemError } from "../../../src/base/errors.ts";
 import { NodeFileSystem } from "../../../src/base/files/node-file-system.ts";
 import { limits } from "../../../src/base/limits.ts";
@@ -73,7 +74,6 @@ function onNetworkVolume(t: TestContext): void {
   replaceFileCall<object>(t, "statSync", (real) => Object.assign(real(), { ino: ++ino }));
 }
 
-const record = () => JSON.parse(fs.readFileSync(`${data}/owner.json`, "utf8"));
 const inUse = { code: "DATALOCKED", message: /is in use by process 7 on web-1, since 20/ };
 
 suite("the ownership of a data directory", { skip: process.platform !== "linux" }, () => {
@@ -344,16 +344,27 @@ suite("the ownership of a data directory", { skip: process.platform !== "linux" 
     assert.match(String(error), /EADDRINUSE/);
   });
 
-  test("it beats in owner.json for version 0.6.0, and yields if that takes over", async () => {
-    const lock = await take();
-    await lock.keepOwnerJson();
-    await until(() => record().beats > 1);
+  test("it yields to a running owner of version 0.6.0, and writes no owner.json itself", async () => {
+    (await take()).release();
+    assert.ok(!names().includes("owner.json"));
     writeRival("owner.json", { local: undefined });
-    await until(() => losses.length > 0);
-    assert.match(losses.join(), /was taken over by process 7 on web-1/);
-    lock.release();
-    assert.equal(record().pid, 7);
     const kill = await listenAsRival("truba.sock");
     await assert.rejects(take(), inUse).finally(kill);
+  });
+
+  test("the start of an upgrade's day passes to the next owner, unless it has another version", async () => {
+    const noteOfNext = async (change?: (claim: string) => string) => {
+      const path = `${data}/${must(names().find((name) => /^owner\.\d+$/.test(name)))}`;
+      if (change) fs.writeFileSync(path, change(fs.readFileSync(path, "utf8")));
+      const next = await take();
+      next.release();
+      return next.newSinceMs;
+    };
+    const lock = await take();
+    lock.newSinceMs = 1_234;
+    lock.release();
+    assert.deepEqual([await noteOfNext(), await noteOfNext()], [1_234, 1_234]);
+    assert.equal(await noteOfNext((claim) => claim.replace('"level":6', '"level":7')), undefined);
+    assert.equal(await noteOfNext(), undefined);
   });
 });

@@ -34,10 +34,8 @@ suite("cluster: joining", () => {
       [{ partitions: 8 }, /partitions is 2 .* configured with 8/],
       [{ clusterName: "Other" }, /clusterName is Truba .* configured with Other/],
       [{ name: "first" }, /has a member named first/],
-      [{ maxLevel: 1 }, /feature level 5, .* install version 1.0/],
-      [{ maxLevel: 2 }, /feature level 5, .* install version 1.0/],
-      [{ maxLevel: 3 }, /feature level 5, .* install version 1.0/],
-      [{ maxLevel: 4 }, /feature level 5, .* install version 1.0/],
+      [{ maxLevel: 4 }, /this node runs a version before 0.8.0.* stop all nodes/],
+      [{ maxLevel: 5 }, /feature level 6, .* install version 1.0/],
       [{ cluster: { secret: "wrong" } }, /this node sent a different one/],
     ] as const)
       await assert.rejects(world.join("b", options), { code: "BADCONFIG", message });

@@ -29,15 +29,6 @@ suite("an idle cluster", () => {
     assert.ok(many.bytes < 1.1 * one.bytes, `${many.bytes} bytes, and ${one.bytes} for one`);
     assert.ok(many.bytes < 2_500, `${many.bytes} bytes`);
   });
-
-  test("sends full messages to a node of level 2", async (context) => {
-    const world = await emptyCluster((order) => ({ maxLevel: order === 0 ? 2 : 3 }));
-    const repeats = context.mock.method(RepeatReader.prototype, "expand");
-    const { bytes } = await idleSecond(context, world);
-    assert.ok(world.all[0]?.leads);
-    assert.equal(repeats.mock.callCount(), 0);
-    assert.ok(bytes > 5_000, `${bytes} bytes`);
-  });
 });
 
 suite("repeated heartbeats", () => {

@@ -28,7 +28,7 @@ interface Group {
 
 export function factsOf(node: number, changes: Partial<NodeFacts> = {}): NodeFacts {
   const address = { host: `h${node}`, port: 1 };
-  return { node, name: `n${node}`, address, http: noAddress, maxLevel: 2, ...changes };
+  return { node, name: `n${node}`, address, http: noAddress, maxLevel: 5, ...changes };
 }
 
 export class PlannedCluster {
@@ -42,7 +42,7 @@ export class PlannedCluster {
   #nextNode = 2;
 
   constructor(random: Random, { partitions, factor }: Record<"partitions" | "factor", number>) {
-    const lone = standaloneRoster(factsOf(1), { partitions, factor, level: 2 });
+    const lone = standaloneRoster(factsOf(1), { partitions, factor, level: 5 });
     this.roster = { ...lone, placement: "spread" };
     this.#random = random;
     this.#groups = Array.from({ length: partitions }, () => ({

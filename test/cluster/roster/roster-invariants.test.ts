@@ -22,7 +22,7 @@ const before: Roster = {
   version: 7,
   factor: 1,
   nextReplica: 6,
-  level: 3,
+  level: 6,
   placement: "spread",
   members: [first, second, third],
   leaving: [3],
@@ -42,7 +42,6 @@ const ofStructure: Cases = [
   ["the replicas of a partition have distinct ids", joined(member(5, 2, 0))],
   ["every replica id is below the next one to assign", joined(member(5, 6, 0))],
   ["every member holds every partition until the cluster is spread", { placement: undefined }],
-  ["placement needs feature level 2", { level: 1 }],
   [
     "a partition drains at most one replica",
     { draining: [1, 2].map((replica) => ({ partition: 0, replica })) },
@@ -57,7 +56,7 @@ const ofReports: Cases = [
 ];
 const ofChange: Cases = [
   ["the version increases", { version: 7 }],
-  ["the feature level never decreases", { level: 2 }],
+  ["the feature level never decreases", { level: 5 }],
   ["the next replica id never decreases", { nextReplica: 5 }],
   ["a new replica gets an id that was never used", joined(member(5, 5, 0))],
   ["a member stays listed until it is removed", { members: [first, third] }],

@@ -19,7 +19,7 @@ function rosterOf(count: number, changes: Partial<Roster> = {}): Roster {
     ...factsOf(at + 1),
     replicas: [at + 1, at + 1],
   }));
-  return { version: 7, factor: 0, nextReplica: count + 1, members, level: 2, ...changes };
+  return { version: 7, factor: 0, nextReplica: count + 1, members, level: 5, ...changes };
 }
 
 const claim = (node: number, changes?: Partial<NodeFacts>): Claim => ({
@@ -80,7 +80,7 @@ suite("cluster: the next roster", () => {
       [
         "a node below the feature level is not added",
         rosterOf(2),
-        [claim(9, { maxLevel: 1 })],
+        [claim(9, { maxLevel: 4 })],
         "unchanged",
       ],
       [
@@ -117,12 +117,6 @@ suite("cluster: the next roster", () => {
         "a member of the same name at another address is not replaced",
         rosterOf(2),
         [claim(9, { ...successor, address: noAddress })],
-        "unchanged",
-      ],
-      [
-        "a member of the same name is not replaced at feature level 1",
-        rosterOf(2, { level: 1 }),
-        [claim(9, successor)],
         "unchanged",
       ],
       [
@@ -233,9 +227,8 @@ suite("cluster: checks before a member is removed", () => {
     assert.throws(() => check(rosterOf(4), "n1", { force, down: [3, 4] }), /n3, n4$/);
   });
 
-  test("rejects a removal of an unknown member, or at feature level 1", () => {
+  test("rejects a removal of an unknown member", () => {
     assert.throws(() => check(rosterOf(2), "x"), { code: "NOMEMBER", message: /"x".*n1, n2/ });
-    assert.throws(() => check(rosterOf(4, { level: 1 }), "n1"), { code: "NOTSUPPORTED" });
   });
 
   test("a name that two members share refers to the leaving member", () => {

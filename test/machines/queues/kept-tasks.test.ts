@@ -279,7 +279,6 @@ suite("kept tasks", () => {
       });
       assert.deepEqual(ready, [1, 1, 1, 0, 0]);
       if (level > 4) return;
-      assert.equal(world.queues.nextDue(), world.now + limits.keptRoomCheckMs);
       world.advance(keepMs);
       world.end("done");
       assert.equal(world.stats(queue).done, 1);

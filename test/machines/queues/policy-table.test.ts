@@ -2,9 +2,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { queue } from "../../../src/client/definitions.ts";
-import { levelOfOperation } from "../../../src/machines/operation.ts";
-import { detached } from "../../../src/machines/owner.ts";
-import { queueOperation } from "../../../src/machines/queues/queue-operation.ts";
 import { type Policy, policies } from "../../../src/protocol/verbs/queue-policies.ts";
 import { changed, newWorld } from "./queue-world.ts";
 
@@ -15,17 +12,17 @@ function otherValueOf({ field: { facts } }: Policy): unknown {
 }
 
 suite("the table of queue policies", () => {
-  test("each bit, tag and keyword belongs to one policy, and only released policies have a bit", () => {
+  test("each bit, tag and keyword belongs to one policy, and no new policy has a bit", () => {
     for (const column of ["stored", "word"] as const)
       assert.equal(
         new Set(policies.map((each) => JSON.stringify(each[column]))).size,
         policies.length,
       );
-    for (const { name, level, stored } of policies) assert.equal("bit" in stored, level <= 4, name);
+    assert.equal(policies.filter(({ stored }) => "bit" in stored).length, 16);
   });
 
   for (const policy of policies) {
-    const { name, level, option, shown } = policy;
+    const { name, option, shown } = policy;
     const value = otherValueOf(policy);
 
     test(`${name} is set by create and by alter, and its default restores the queue's bytes`, () => {
@@ -53,14 +50,6 @@ suite("the table of queue policies", () => {
       );
       assert.deepEqual(altered.stats("q"), before);
       assert.equal(altered.replica.state.table(3)?.liveBytes, bytesBefore);
-    });
-
-    test(`${name} needs its feature level, unless it has its default`, () => {
-      for (const verb of ["queue.create", "queue.alter"] as const) {
-        const levelWith = (given: unknown) =>
-          levelOfOperation(queueOperation(verb, { queue: "q", [name]: given }, detached));
-        assert.deepEqual([levelWith(value), levelWith(policy.default)], [level, 1]);
-      }
     });
 
     if (option !== undefined && option !== "onDead")

@@ -8,7 +8,6 @@ import { levelOperation } from "../../../src/machines/members/level.ts";
 import { errorOutcome } from "../../../src/machines/outcome.ts";
 import { detached } from "../../../src/machines/owner.ts";
 import { queueOperation } from "../../../src/machines/queues/queue-operation.ts";
-import { asReleased } from "../../../src/node/requests/request-operation.ts";
 import { DiskAdmission } from "../../../src/partition/disk-admission.ts";
 import { pluck } from "../../support/checks.ts";
 import { write } from "../base-replica.ts";
@@ -66,11 +65,6 @@ suite("names and overrides of tasks", () => {
     world.popOne(queue);
     world.advance(limits.leaseDefaultMs);
     assert.equal(delayOf(world, task), 0);
-  });
-
-  test("below feature level 4, a nack's delay of 0 is encoded like none", () => {
-    const asked = { verb: "queue.nack", request: { queue, leases: [], delayMs: 0 } } as const;
-    assert.deepEqual(asReleased(asked, { level: 3 }).request, { queue, leases: [] });
   });
 
   test("Q42: a dead letter follows its new queue, and a revive or move brings its overrides back", () => {

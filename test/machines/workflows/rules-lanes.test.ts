@@ -3,10 +3,9 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";
 import { limits } from "../../../src/base/limits.ts";
-import { levelOfOperation } from "../../../src/machines/operation.ts";
 import { fullPressure, pressureFlags, pressureOperation } from "../../../src/machines/pressure.ts";
 import { takenKind } from "../../../src/protocol/workflow-names.ts";
-import { type Held, RunReplica, named, operation } from "./run-replica.ts";
+import { type Held, RunReplica, named } from "./run-replica.ts";
 
 const version = limits.workflowVersionMax;
 const newer = takenKind("w", version, true);
@@ -88,8 +87,7 @@ suite("a run that needs rules 3", () => {
 
   test("cannot exist below feature level 4", () => {
     const replica = RunReplica.with({}, 3);
-    const held = replica.begin(id);
-    assert.equal(levelOfOperation(operation("workflow.turn", { ...held, ...marking })), 4);
+    replica.begin(id);
     assert.match(replica.refusal("session.take", { kinds: [newer] }), /^NOKIND/);
   });
 });

@@ -94,9 +94,9 @@ suite("the backup reader", () => {
   test("rejects a newer format or feature level, a bad header, and a file that is not a backup", async () => {
     const backup = await sample();
     const code = "DATAVERSION";
-    assert.throws(() => read(withHeader(backup, { level: 6 })), {
+    assert.throws(() => read(withHeader(backup, { level: 7 })), {
       code,
-      message: /level 6.*newer/,
+      message: /level 7.*newer/,
     });
     for (const partitions of [0, 1.5, 1_025, "2"])
       assert.throws(() => read(withHeader(backup, { partitions })), /header's partitions/);
@@ -104,15 +104,6 @@ suite("the backup reader", () => {
     backup.writeUInt32LE(3, 8);
     assert.throws(() => read(backup), { code, message: /format 3.*newer/ });
     assert.throws(() => read(Buffer.from("-- PostgreSQL database dump")), /not a Truba backup/);
-  });
-
-  test("writes format 1 below feature level 3, so that a rollback can restore it", async () => {
-    await using world = await filledWorld({ maxLevel: 2 });
-    const backups = [await bytesOf(world.node.backups.stream()), await sample()];
-    assert.deepEqual(
-      backups.map((backup) => backup.readUInt32LE(8)),
-      [1, 2],
-    );
   });
 
   test("rejects a value that is missing, changed or cut off, although all checksums of records match", async () => {

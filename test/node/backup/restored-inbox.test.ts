@@ -137,10 +137,11 @@ suite("restoring inbox rows into Truba's own log", () => {
     assert.deepEqual(codesIn(world.files), ["NOQUEUE"]);
   });
 
-  test("a row that the level of its backup cannot hold is rejected", async () => {
+  test("a row that the level of an old backup could not hold is pushed too", async () => {
     const keyed = { ...row("jobs", "keyed", { key: "k" }), verb: "queue.pushkey" };
     const page = { kind: recordKinds.inbox, body: encodePage([keyed]) };
     await using world = await restored(forged(storedBackup(), (all) => all.splice(1, 0, page)));
-    assert.deepEqual(codesIn(world.files), ["NOQUEUE", "NOTSUPPORTED"]);
+    assert.deepEqual(codesIn(world.files), ["NOQUEUE"]);
+    assert.ok((await textsOf(world, "jobs")).includes("keyed"));
   });
 });

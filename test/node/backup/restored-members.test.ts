@@ -72,15 +72,15 @@ suite("a restore onto members", () => {
     await assertAll(b, "new");
   });
 
-  test("a restore onto members keeps the backup's feature level, but has at least level 2", async () => {
+  test("a restore onto members keeps the backup's feature level", async () => {
     const world = new Machines();
     const levels: unknown[] = [];
-    for (const maxLevel of [1, 2, 3, 4, 5]) {
+    for (const maxLevel of [5, 6]) {
       const options = { chunks: [await firstBackup({ maxLevel })], members: membersOf("ab", "a") };
       const { identity } = await restoreOn(world, world.machine("a"), options);
       levels.push(identity.membership?.roster.level);
     }
-    assert.deepEqual(levels, [2, 2, 3, 4, 5]);
+    assert.deepEqual(levels, [5, 6]);
   });
 
   test("restores with any different input get different restore ids", async () => {

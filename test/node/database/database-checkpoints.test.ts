@@ -7,6 +7,7 @@ import { SimulatedClock } from "../../../simulator/simulated-clock.ts";
 import { SimulatedDatabase } from "../../../simulator/database/simulated-database.ts";
 import { DatabaseConnection } from "../../../simulator/database/database-connection.ts";
 import { delay } from "../../../src/base/time/clock.ts";
+import { maxLevel } from "../../../src/base/feature-level.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { MemoryFileSystem } from "../../../src/base/files/memory-file-system.ts";
 import { SeededRandom } from "../../../src/base/seeded-random.ts";
@@ -70,7 +71,12 @@ class World {
 
   /** Simulates the heartbeat row of a node that never finishes catching up. */
   catchingUp(reached?: number[]): Disposable {
-    const facts = JSON.stringify({ role: "follower", startedMs: this.time.wallMs(), reached });
+    const facts = JSON.stringify({
+      role: "follower",
+      maxLevel,
+      startedMs: this.time.wallMs(),
+      reached,
+    });
     const beat = (): void => {
       this.database.beat(1, facts);
       timer = this.time.after(500, beat);

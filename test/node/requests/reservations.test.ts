@@ -111,14 +111,4 @@ suite("Q28: reservations", () => {
     assert.equal(await leasedCount(world), 0);
     await Promise.all([finished, pass(world, 1)]);
   });
-
-  test("at feature level 2 nothing is reserved, and a reclaim gets NOTSUPPORTED", async () => {
-    await using world = await RequestsWorld.open({ maxLevel: 2 });
-    await world.call("queue.create", { queue });
-    const { owner, leases } = await hold(world, 1);
-    assert.equal(await codeOf(world.call("queue.reclaim", { queue, leases })), "NOTSUPPORTED");
-    world.node.requests.owners.expectReconnect(owner);
-    world.node.requests.closeOwner(owner);
-    assert.equal(await leasedCount(world), 0);
-  });
 });

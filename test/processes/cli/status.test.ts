@@ -16,6 +16,7 @@ import { textOf } from "../../support/processes/client.ts";
 import { fingerprint, StoppedNode } from "../../support/processes/log-damage.ts";
 import { notBuilt, run, runTool, ServerProcess } from "../../support/processes/program.ts";
 import { freePort, TemporaryDirectory } from "../../support/resources.ts";
+import { unpackSample } from "../../support/stored/sample-folder.ts";
 
 const flags = ["--partitions", "2", "--name", "the-node"];
 
@@ -395,3 +396,16 @@ function portOf(address: ReturnType<ReturnType<typeof createServer>["address"]>)
   assert.ok(typeof address === "object" && address !== null);
   return address.port;
 }
+
+suite("the shell on a directory of the previous release", { skip: notBuilt }, () => {
+  test("only upgrade finish raises its level, and no other command begins the day", async () => {
+    using directory = new TemporaryDirectory();
+    unpackSample("0.8.0", directory.path);
+    const truba = async (...words: string[]) =>
+      (await run([...words, "-d", directory.path])).stdout;
+    await truba("queue", "list");
+    assert.match(await truba("status"), /level 6 begins by itself a day after an application/);
+    assert.match(await truba("upgrade", "finish"), /at feature level 6/);
+    assert.match(await truba("status"), /Feature level +6/);
+  });
+});

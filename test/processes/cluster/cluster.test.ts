@@ -55,7 +55,7 @@ suite("a follower in a cluster of three nodes", { skip: notBuilt }, () => {
       (JSON.parse(status.stdout) as { heartbeat: unknown }).heartbeat,
     ] as Heartbeat[]) {
       const { timeMs: _, clusterId: __, ...rest } = heartbeat;
-      const expected = { cluster: "Truba", nodes, replicationFactor: 3, ready: true, level: 5 };
+      const expected = { cluster: "Truba", nodes, replicationFactor: 3, ready: true, level: 6 };
       assert.deepEqual(rest, expected);
     }
     const place = { slot: 12_182, partition: 2, nodes };

@@ -137,7 +137,7 @@ suite("standard command-line tools", { skip: notBuilt }, () => {
     );
     assert.match(
       (await nc("HEARTBEAT\n")).stdout,
-      /^\{"cluster":"Truba".*"replicationFactor":1,"timeMs":\d+,"clusterId":"\w{32}","ready":true,"level":5\}$/m,
+      /^\{"cluster":"Truba".*"replicationFactor":1,"timeMs":\d+,"clusterId":"\w{32}","ready":true,"level":6\}$/m,
     );
     assert.equal((await nc("POST / HTTP/1.1\r\nHost: x\r\n\r\n")).stdout, "");
   });

@@ -1,7 +1,7 @@
 /** A cluster of real processes on loopback. Each node keeps its ports and data over restarts. */
 import { join } from "node:path";
 import { must } from "../../../src/base/assert.ts";
-import type { ClusterMemberStatus } from "../../../src/protocol/heartbeat.ts";
+import type { MemberStatus } from "../../../src/protocol/cluster-status.ts";
 import { eventually } from "../checks.ts";
 import { TemporaryDirectory } from "../resources.ts";
 import { type ServerOptions, anyPort, ServerProcess } from "./program.ts";
@@ -70,11 +70,11 @@ export class ProcessCluster implements AsyncDisposable {
     return node;
   }
 
-  async status(node: ServerProcess): Promise<{ ready: boolean; nodes: ClusterMemberStatus[] }> {
+  async status(node: ServerProcess): Promise<{ ready: boolean; nodes: MemberStatus[] }> {
     const { token } = this.#options;
     const headers = token === undefined ? {} : { authorization: `Bearer ${token}` };
     const response = await fetch(`${node.url}/v1/status`, { headers });
-    return (await response.json()) as { ready: boolean; nodes: ClusterMemberStatus[] };
+    return (await response.json()) as { ready: boolean; nodes: MemberStatus[] };
   }
 
   /** Waits until all running nodes are ready and connected, and three vote if three exist. */

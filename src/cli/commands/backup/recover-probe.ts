@@ -72,7 +72,7 @@ export async function stateAt(flags: NodeFlags, clusterId: string): Promise<OldM
     if (link.heartbeatError !== undefined) throw link.heartbeatError;
     if (link.heartbeat === undefined) return "absent";
     if (![link.heartbeat.clusterId, unknownClusterId].includes(clusterId)) return "absent";
-    return link.heartbeat.ready === true ? "ready" : "not ready";
+    return link.heartbeat.ready ? "ready" : "not ready";
   } catch (error) {
     if (!(error instanceof TrubaError)) throw error;
     const doubt = doubtOf(error, flags);

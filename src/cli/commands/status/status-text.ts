@@ -48,7 +48,7 @@ export function statusText(status: Status): string {
     ["Node", `${local.node} of cluster ${local.cluster}, at ${address}`],
     ["Version", local.version],
     ["Feature level", String(local.level)],
-    ["Condition", conditionText(local.condition, heartbeat.ready === true)],
+    ["Condition", conditionText(local.condition, heartbeat.ready)],
     ["Uptime", durationText(local.uptimeSeconds)],
     ["Role", roleText(local.leaders, replicasCount)],
     ["Placement", placement && placementText(placement)],

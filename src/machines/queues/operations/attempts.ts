@@ -2,11 +2,11 @@
  * How many failures and losses a task has left. A loss is a delivery that ends without a word from
  * its holder: the lease expires, or the holder is gone.
  */
-import { supports } from "../../../base/feature-level.ts";
 import { limits } from "../../../base/limits.ts";
 import type { QueueTables } from "../queue-tables.ts";
 import type { QueueState } from "../queue.ts";
 import { limitIn, maxLossesIn } from "../rows/task-profile.ts";
+import { supports } from "../../rule-levels.ts";
 
 /** 0 = unlimited. */
 export function maxDeliveriesOf(tables: QueueTables, queue: QueueState, number: number): number {

@@ -7,7 +7,6 @@
  * an operation changes a waiting task, it calls {@link openBundle} or {@link takeOut}.
  */
 import { must } from "../../../base/assert.ts";
-import { supports } from "../../../base/feature-level.ts";
 import { limits } from "../../../base/limits.ts";
 import type { Int64 } from "../../../protocol/verbs/requests.ts";
 import { isTraceparent } from "../../../protocol/traceparent.ts";
@@ -16,6 +15,7 @@ import { type BundledTask, fitsBelow, withoutRareParts } from "../rows/bundle-ro
 import { waiting } from "../rows/delivery-row.ts";
 import type { QueueTables } from "../queue-tables.ts";
 import type { QueueState } from "../queue.ts";
+import { supports } from "../../rule-levels.ts";
 
 /** Bundles the task just pushed with those before it, once enough lie above the last bundle. */
 export function bundleNewest(

@@ -1,6 +1,5 @@
 /** Ends an unacknowledged delivery. The task is requeued or replaced, or it expires or dies. */
 import { assert } from "../../../base/assert.ts";
-import { supports } from "../../../base/feature-level.ts";
 import { limits } from "../../../base/limits.ts";
 import { present, without } from "../../../base/present.ts";
 import {
@@ -17,6 +16,7 @@ import type { TaskReply } from "../../../protocol/workflow-history.ts";
 import { ownedValue } from "../../../values/reference.ts";
 import type { Moment } from "../../machine.ts";
 import { counters } from "../health/counters.ts";
+import { supports } from "../../rule-levels.ts";
 import { hasOnlyOneLoss, maxDeliveriesOf, maxLossesOf } from "./attempts.ts";
 import { dropCopy, keepCopy, removeDeadTask } from "./dead-tasks.ts";
 import { newDeath } from "../rows/delivery-row.ts";

@@ -1,12 +1,12 @@
 /** The pop operation, which leases waiting tasks to a consumer. */
 import { must } from "../../../base/assert.ts";
-import { supports } from "../../../base/feature-level.ts";
 import { limits } from "../../../base/limits.ts";
 import type { DeliveredTask } from "../../../protocol/verbs/requests.ts";
 import type { Moment } from "../../machine.ts";
 import type { OperationReader } from "../../operation.ts";
 import { type Owner, readOwner } from "../../owner.ts";
 import type { ErrorOutcome, TasksOutcome } from "../../outcome.ts";
+import { supports } from "../../rule-levels.ts";
 import { deliveryFlags, hasOnlyOneLoss, survivedLosses } from "./attempts.ts";
 import { openBundle } from "./bundling.ts";
 import { nextTask } from "./failure-credit.ts";

@@ -1,5 +1,4 @@
 /** Applies push operations. */
-import { supports } from "../../../base/feature-level.ts";
 import { limits } from "../../../base/limits.ts";
 import { dueInMs } from "../../../protocol/push-rules.ts";
 import type { Int64 } from "../../../protocol/verbs/requests.ts";
@@ -14,6 +13,7 @@ import {
   errorOutcome,
 } from "../../outcome.ts";
 import { counters } from "../health/counters.ts";
+import { supports } from "../../rule-levels.ts";
 import { bundleNewest } from "./bundling.ts";
 import { extendId, holderOf, readDedup, takeId } from "./dedup-rules.ts";
 import { readInt64 } from "../rows/int64.ts";

@@ -1,6 +1,5 @@
 /** Operations that create, alter, delete, pause and resume queues. */
 import { must } from "../../../base/assert.ts";
-import { supports } from "../../../base/feature-level.ts";
 import { limits } from "../../../base/limits.ts";
 import { storedRefusal } from "../../error-wording.ts";
 import { encode } from "../../layout.ts";
@@ -16,6 +15,7 @@ import {
   rulesLayout,
 } from "../rows/queue-rules.ts";
 import { changesLayout } from "../rows/rule-changes.ts";
+import { supports } from "../../rule-levels.ts";
 import { recallTasks } from "./recall.ts";
 import type { QueueTables } from "../queue-tables.ts";
 

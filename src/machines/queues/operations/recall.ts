@@ -5,11 +5,11 @@
  * A purge also leaves a mark in the queue's row, by which it drops them when they return, or
  * when their holder is gone. A notice can be lost, or cross a task that is already on its way back.
  */
-import { supports } from "../../../base/feature-level.ts";
 import type { Moment } from "../../machine.ts";
 import type { QueueTables } from "../queue-tables.ts";
 import type { QueueState } from "../queue.ts";
 import { leased } from "../rows/delivery-row.ts";
+import { supports } from "../../rule-levels.ts";
 
 /** Sends one notice to each holder of the queue's tasks. */
 export function recallTasks({ deliveries, context }: QueueTables, queue: QueueState): void {

@@ -4,7 +4,6 @@
  * done.
  */
 import { must } from "../../../base/assert.ts";
-import { supports } from "../../../base/feature-level.ts";
 import { limits } from "../../../base/limits.ts";
 import { ownedValue } from "../../../values/reference.ts";
 import type { Moment } from "../../machine.ts";
@@ -12,6 +11,7 @@ import { type OperationReader, operationCodes } from "../../operation.ts";
 import type { CountOutcome, ErrorOutcome } from "../../outcome.ts";
 import { dead, leased } from "../rows/delivery-row.ts";
 import { noLosses } from "../rows/note-rows.ts";
+import { supports } from "../../rule-levels.ts";
 import { dropCopy } from "./dead-tasks.ts";
 import { takenKeyError } from "./key-rules.ts";
 import type { QueueTables } from "../queue-tables.ts";

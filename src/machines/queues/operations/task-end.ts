@@ -1,11 +1,11 @@
 /** Removes a task from its queue, records the event, and advances the task's group and key. */
-import { supports } from "../../../base/feature-level.ts";
 import { present } from "../../../base/present.ts";
 import type { QueueEvent } from "../../../protocol/verbs/requests.ts";
 import type { TaskReply } from "../../../protocol/workflow-history.ts";
 import type { Moment } from "../../machine.ts";
 import { dead, leased, waiting } from "../rows/delivery-row.ts";
 import { eventDeadline } from "../rows/event-rows.ts";
+import { supports } from "../../rule-levels.ts";
 import { applyKeepRule } from "./kept-tasks.ts";
 import type { QueueTables } from "../queue-tables.ts";
 import type { QueueState } from "../queue.ts";

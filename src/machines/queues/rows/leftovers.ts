@@ -6,11 +6,11 @@
  * rule also covers queues that were deleted before the upgrade.
  */
 import { must } from "../../../base/assert.ts";
-import { supports } from "../../../base/feature-level.ts";
 import { type Steps, eachInSteps } from "../../../base/time/steps.ts";
 import type { HeapMeter } from "../../../state/heap-meter.ts";
 import type { MachineContext } from "../../notices.ts";
 import { NumberSet } from "../../number-set.ts";
+import { supports } from "../../rule-levels.ts";
 
 export interface RowsOfQueues {
   /** Its keys are the numbers of the queues that have rows. */

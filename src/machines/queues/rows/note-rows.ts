@@ -5,7 +5,6 @@
  *     key    f64 number of the task
  *     body   {@link TaskNotes} as JSON
  */
-import { supports } from "../../../base/feature-level.ts";
 import { without } from "../../../base/present.ts";
 import type { TaskFailure } from "../../../protocol/results/queue-results.ts";
 import type { State } from "../../../state/state.ts";
@@ -13,6 +12,7 @@ import { FailureRows } from "../../failures/failure-rows.ts";
 import type { MachineContext } from "../../notices.ts";
 import { NumberedRows } from "../../numbered-rows.ts";
 import { type SlotByNumber, type TableSlots, slotsByKey } from "../../row-slots.ts";
+import { supports } from "../../rule-levels.ts";
 
 const tableId = 13;
 const failureTableIds = { rows: 51, samples: 52 };

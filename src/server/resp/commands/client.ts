@@ -121,8 +121,10 @@ function kill(call: Call, client: RespClient, reply: RespWriter): void {
 function setInfo(call: Call, client: RespClient, reply: RespWriter): void {
   if (isWord(call, 2, "LIB-NAME")) client.libraryName = clientNameAt(call, 3, "lib-name");
   else if (isWord(call, 2, "LIB-VER")) client.libraryVersion = clientNameAt(call, 3, "lib-ver");
-  else if (isWord(call, 2, "PROCESS")) client.process = clientNameAt(call, 3, "process");
-  else throw new TrubaError("ERR", `Unrecognized option ${quoted(call, 2)}`);
+  else if (isWord(call, 2, "PROCESS")) {
+    client.process = clientNameAt(call, 3, "process");
+    client.context.onProcess?.(client);
+  } else throw new TrubaError("ERR", `Unrecognized option ${quoted(call, 2)}`);
   reply.ok();
 }
 

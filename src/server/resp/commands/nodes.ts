@@ -74,8 +74,11 @@ export const nodeCommands: readonly Command[] = [
     ...facts,
     name: "HEARTBEAT",
     since: "0.1.0",
-    help: "Return the running nodes and their roles, the replication factor, log time, any warning, this node's readiness, and the level that finishing an upgrade raises. Leaving nodes are omitted. A spread cluster also returns its placement version.",
-    run: (_call, { context, local }, reply) => writeResponse(heartbeatOf(context, local), reply),
+    help: "Return the running nodes and their roles, the replication factor, log time, any warning, this node's readiness, and its feature level. Leaving nodes are omitted. A spread cluster also returns its placement version.",
+    run(_call, client, reply) {
+      client.hasAskedHeartbeat = true;
+      writeResponse(heartbeatOf(client.context, client.local), reply);
+    },
   },
   {
     ...facts,

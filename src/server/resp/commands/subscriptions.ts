@@ -9,6 +9,7 @@ import type { ItemsSink, TakeSubscription } from "../../../node/requests/work-di
 import type { RespWriter } from "../../../protocol/resp/resp-writer.ts";
 import type { VerbField } from "../../../protocol/verbs/verb-facts.ts";
 import { verbs } from "../../../protocol/verbs/verbs.ts";
+import { refuseOldLibrary } from "../../old-libraries.ts";
 import type { Call } from "../call.ts";
 import type { Command, CommandFacts, ControlCommand } from "../command.ts";
 import type { RespClient } from "../resp-client.ts";
@@ -80,6 +81,7 @@ function subscribe(parts: SubscribeParts): Command {
   const parser = new VerbParser(name, fields);
   const parse = (call: Call, client: RespClient): [parsed: ParsedRequest, credit: number] => {
     checkResp3(name, client.reply);
+    refuseOldLibrary(client);
     const parsed = parser.parse(call);
     const credit = numberIn(parsed, "credit");
     if (credit === undefined) throw new TrubaError("ERR", `${name} requires CREDIT`);
