@@ -5,7 +5,8 @@
  *     BUILT_MAIN=/path/of/that/version/dist/cli/main.js node scripts/release/store-sample.ts test/stored/0.5.0-spread
  *
  * The end of the folder's name selects the kind: `-cluster`, `-spread`, `-postgres`, `-backup`, or
- * else a standalone node. Runs and inbox rows are written by the library of the same build.
+ * else a standalone node. In `-lagging-cluster` a follower misses the second half.
+ * Runs and inbox rows are written by the library of the same build.
  *
  * The node is killed while it serves. After its checkpoint the log has enough operations for two
  * digests, so that a replay is checked against the writer's state. `said.json` beside the files has
@@ -24,6 +25,7 @@ import {
 import { dirname, join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { brotliCompressSync, constants } from "node:zlib";
+import { must } from "../../src/base/assert.ts";
 import { limits } from "../../src/base/limits.ts";
 import type { Truba } from "../../src/index.ts";
 import type { NodeStatus } from "../../src/protocol/node-status.ts";
@@ -33,7 +35,13 @@ import { ProcessCluster } from "../../test/support/processes/cluster.ts";
 import { type ServerProcess, run } from "../../test/support/processes/program.ts";
 import { TemporaryDirectory } from "../../test/support/resources.ts";
 import type { Library } from "../../test/support/stored/stored-runs.ts";
-import { inboxDrained, kindOf, shapes } from "../../test/support/stored/stored-samples.ts";
+import {
+  inboxDrained,
+  isLagging,
+  kindOf,
+  laggingEntriesCount,
+  shapes,
+} from "../../test/support/stored/stored-samples.ts";
 import { writeInbox } from "./sample/inbox.ts";
 import { writeLevel3 } from "./sample/level-3.ts";
 import { offloadRuns, writeLevel4 } from "./sample/level-4.ts";
@@ -129,7 +137,11 @@ await writer.checkpoint(keys, async () =>
     ? cluster.nodes.every(({ data }) => !existsSync(join(data, "wal", "0000000000000001.wal")))
     : (await database.sql("SELECT position > 0 FROM stored.checkpoints")) === "true",
 );
+const lagging = isLagging(target) ? cluster.node(nodes - 1) : undefined;
+await lagging?.kill();
 await writePart("second");
+if (lagging)
+  for (let n = 0; n < laggingEntriesCount; n++) await db.records().set(must(keys[0]), "");
 for (const key of keys) await writer.digests(key, 2);
 const kill = () => Promise.all(cluster.nodes.map((node) => node.kill()));
 await (database ? writeInbox(release, database, kill) : kill());

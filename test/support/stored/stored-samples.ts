@@ -67,6 +67,10 @@ export function kindOf(name: string): Kind {
   return (Object.keys(shapes) as Kind[]).find((kind) => name.endsWith(`-${kind}`)) ?? "folder";
 }
 
+/** Whether the last node of a cluster was down for the second half, which it must replay by the old rules. */
+export const isLagging = (name: string): boolean => name.includes("-lagging-");
+export const laggingEntriesCount = 2_000;
+
 /** A query that is true once the inbox has only refused rows. */
 export const inboxDrained = "SELECT count(*) = count(error) FROM stored.inbox";
 
@@ -151,10 +155,17 @@ async function withCluster(name: string, start: Start, task: Task): Promise<void
   try {
     for (let n = 1; n <= shapes[kindOf(name)].nodes; n++)
       nodes.push(await start({ files: storedFiles(join(name, `data-${n}`)), cluster }));
+    const last = must(nodes.at(-1));
+    const ends = nodes.map(({ node }) => node.partitions[0]?.log.status().last ?? 0);
+    const lag = Math.max(...ends) - must(ends.at(-1));
+    if (isLagging(name)) assert.ok(lag > laggingEntriesCount, `the follower lacks ${lag} entries`);
     for (const each of nodes) ports.set(ownOf(each).port, portOf(each));
     for (const each of nodes) each.node.peers.start({ address: ownOf(each), http: undefined });
     await Promise.all(nodes.map(({ node }) => node.peers.settled(30_000)));
-    await task({ node: must(nodes[1]), nodes });
+    await task({ node: isLagging(name) ? last : must(nodes[1]), nodes });
+    // It has applied the entries itself, and has not been sent a checkpoint.
+    if (isLagging(name))
+      assert.ok(must(last.node.partitions[0]).log.status().first <= must(ends.at(-1)));
     const replicas = nodes.flatMap(({ node }) => node.replicas);
     const digests = () => new Set(replicas.map(({ id, state }) => `${id} ${state.digest}`));
     await eventually(() => digests().size === shapes[kindOf(name)].partitions);
