@@ -1,7 +1,7 @@
 /**
- * A rolling upgrade from the last release, with real processes on both engines. The released
- * library sends every verb meanwhile. Nodes are upgraded in turn, one is rolled back, and the
- * upgrade is finished. After each step the digests must be equal, and every node must return the
+ * A rolling upgrade from the last release, with real processes on both engines and in a shared
+ * directory. The released library sends every verb meanwhile. Nodes are upgraded in turn, and one is
+ * rolled back. A day later the upgrade must have finished by itself. After each step the digests must be equal, and every node must return the
  * large values of all steps. At the end no write is lost or doubled. Workers of both versions share
  * runs throughout. The programs of the released manual must still compile and run.
  *
@@ -14,6 +14,7 @@ import { execFileSync } from "node:child_process";
 import { randomBytes, randomInt } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
 import { parseArgs } from "node:util";
 import { must } from "../../../src/base/assert.ts";
@@ -28,11 +29,13 @@ import { ProcessCluster } from "../../support/processes/cluster.ts";
 import { everyVerbKinds, playEveryVerb } from "./every-verb.ts";
 import { ServerProcess, run } from "../../support/processes/program.ts";
 import { TemporaryDirectory } from "../../support/resources.ts";
+import { environmentAhead, laterStarts, sqlAhead } from "./later.ts";
+import { upgradeSharedDirectory } from "./shared-directory.ts";
 import { SharedRuns } from "./shared-runs.ts";
 import { buildRelease } from "./released-build.ts";
 import { assertManualHolds } from "./released-manual.ts";
 
-const releaseCommit = "fa5d5806";
+const releaseCommit = "b501a00c";
 /** A lost connection ends its leases and sessions, and a change of a document is never resent. */
 const lostConnection = new Set(["LEASELOST", "FENCED", "REPEATLIMIT", "UNKNOWNOUTCOME"]);
 /** A client stays with its node, so its calls must outlast a restart on a busy machine. */
@@ -116,7 +119,8 @@ class Player implements AsyncDisposable {
   }
 }
 
-async function upgrade(engine: string, logFlags: readonly string[]): Promise<void> {
+async function upgrade(engine: string, database?: PostgresServer): Promise<void> {
+  const logFlags = database ? ["--log", database.url] : [];
   const config = join(scratch.path, "truba.yaml");
   const isOwn = logFlags.length === 0;
   writeFileSync(config, everyVerbKinds + (isOwn ? "" : "documents: {keep: disk}\n"));
@@ -166,17 +170,24 @@ async function upgrade(engine: string, logFlags: readonly string[]): Promise<voi
   const backup = join(scratch.path, "before-finish.backup");
   assert.equal((await command("backup", backup)).code, 0);
   await step("n1 upgraded again", restart(0, main));
-  await step("upgrade finished", async () => {
-    const { code, stderr } = await command("upgrade", "finish");
-    assert.equal(code, 0, stderr);
-  });
-  await shared.upgraded();
+  assert.match((await command("status")).stdout, /feature level 6 begins by itself at/);
   await step("n3 restarted", restart(2, main));
   assert.match((await command("status", "--json")).stdout, /"truba_values_live_bytes":[1-9]/);
   console.log(`${engine}: All held: ${shared.check()}`);
   for (const player of players) await player[Symbol.asyncDispose]();
   const { operations, tasks } = await writes.check();
   const tags = players.flatMap(({ finished }) => finished);
+  await operator.close();
+  for (const { aheadMs, level } of laterStarts) {
+    await Promise.all(cluster.nodes.map((node) => node.end("SIGTERM")));
+    await database?.sql(sqlAhead(aheadMs));
+    const environment = environmentAhead(aheadMs);
+    await Promise.all(cluster.nodes.map((node) => node.start({ environment })));
+    await whole();
+    await sleep(3_000);
+    for (const node of cluster.nodes) await eventually(async () => (await levelOf(node)) === level);
+    console.log(`${engine}: at level ${level} after ${aheadMs / 3_600_000} hours`);
+  }
   for (const { address } of cluster.nodes) await assertKept(address, tags);
   await sameDigests(cluster);
   await cluster.node(2).end("SIGTERM");
@@ -186,6 +197,10 @@ async function upgrade(engine: string, logFlags: readonly string[]): Promise<voi
   console.log(
     `${engine}: All held: ${tags.length} rounds of every verb (${interrupted} more lost their connection), ${operations} linearizable accesses, ${tasks} tasks done once`,
   );
+}
+
+async function levelOf({ url }: ServerProcess): Promise<number> {
+  return ((await (await fetch(`${url}/v1/status`)).json()) as { level: number }).level;
 }
 
 /** Writes one more large record, and reads all of them at every node. */
@@ -237,8 +252,11 @@ console.log(`the released manual: All held: ${await assertManualHolds(release)} 
 const ledger = [join(import.meta.dirname, "ledger-main.ts"), "--release", release];
 const programs = ["--seed", String(randomInt(2 ** 30)), "--programs", "500"];
 execFileSync(process.execPath, [...ledger, ...programs], { stdio: "inherit" });
-await upgrade("own log", []);
+console.log(
+  `shared directory: All held: ${await upgradeSharedDirectory(libraryBeside(oldMain))} mails sent once`,
+);
+await upgrade("own log");
 if (noPostgres === false) {
   await using server = await PostgresServer.create();
-  await upgrade("PostgreSQL", ["--log", server.url]);
+  await upgrade("PostgreSQL", server);
 } else console.log(`skipped: ${noPostgres}`);

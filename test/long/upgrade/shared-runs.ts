@@ -38,7 +38,6 @@ interface Fate {
   readonly input: Omit<Order, "id">;
   /** What the operator does once the run has failed, or waits for its signal. */
   readonly request?: (runs: Workflows, id: string) => Promise<unknown>;
-  readonly waitsForUpgrade?: true;
   /** The items that are not paid exactly once. */
   readonly payments?: Readonly<Record<string, number>>;
 }
@@ -54,7 +53,6 @@ const fates: readonly Fate[] = [
   {
     input: { declines: "bob", reacts: "throws" },
     request: (runs, id) => runs.retry(id, { only: ["bob"] }),
-    waitsForUpgrade: true,
   },
   {
     input: { waits: true },
@@ -74,8 +72,7 @@ export class SharedRuns implements AsyncDisposable {
   readonly #addresses: readonly string[];
   readonly #folder = new TemporaryDirectory();
   readonly #workers = new Map<Version, RunningProcess>();
-  readonly #started: { id: string; fate: Fate; isUpgraded: boolean }[] = [];
-  #isUpgraded = false;
+  readonly #started: { id: string; fate: Fate }[] = [];
   #killsCount = 0;
 
   constructor(
@@ -102,13 +99,6 @@ export class SharedRuns implements AsyncDisposable {
     await Promise.all([...plays, this.#killWorkers()]);
   }
 
-  /** Continues the runs that have waited for the upgrade. */
-  async upgraded(): Promise<void> {
-    this.#isUpgraded = true;
-    for (const { id, fate } of this.#started)
-      if (fate.waitsForUpgrade) await this.#finish(id, fate);
-  }
-
   /** Judges the ledger, and returns a summary. */
   check(): string {
     const lines = readFileSync(join(this.#folder.path, "ledger"), "utf8").trim().split("\n");
@@ -117,20 +107,20 @@ export class SharedRuns implements AsyncDisposable {
       ledger.filter(({ is }) => is === "block"),
       [],
     );
-    const counts = { before: 0, after: 0, only: 0 };
-    for (const { id, fate, isUpgraded } of this.#started) {
+    const counts = { shared: 0, only: 0 };
+    for (const { id, fate } of this.#started) {
       const entries = ledger.filter((entry) => entry.id === id);
       for (const item of items) checkItem(item, fate, entries);
       const own = entries.filter(({ item }) => item !== "task" && item !== "child");
-      if (new Set(own.map(({ by }) => by)).size > 1) counts[isUpgraded ? "after" : "before"]++;
-      if (fate.waitsForUpgrade && own.findLast(({ is }) => is === "refusal")?.by === "old")
-        counts.only++;
+      if (new Set(own.map(({ by }) => by)).size > 1) counts.shared++;
+      const failedBy = own.findLast(({ is }) => is === "refusal")?.by;
+      if (fate.input.reacts === "throws" && failedBy === "old") counts.only++;
     }
     assert.ok(
       Math.min(...Object.values(counts)) > 0,
       `too little was shared: ${JSON.stringify(counts)}`,
     );
-    return `${this.#started.length} runs under ${this.#killsCount} kills of workers; both versions ran steps of ${counts.before} begun before the finish and ${counts.after} after it; only repaired ${counts.only} that an old worker had failed`;
+    return `${this.#started.length} runs under ${this.#killsCount} kills of workers; both versions ran steps of ${counts.shared}; a retry with only repaired ${counts.only} that an old worker had failed`;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -162,10 +152,10 @@ export class SharedRuns implements AsyncDisposable {
 
   async #playRun(fate: Fate): Promise<void> {
     const id = `order-${this.#started.length}`;
-    this.#started.push({ id, fate, isUpgraded: this.#isUpgraded });
+    this.#started.push({ id, fate });
     await this.#runs.start({ id, ...fate.input }, { id });
     if (fate.request !== undefined) await this.#reach(id, fate.input.waits ? "waiting" : "failed");
-    if (this.#isUpgraded || !fate.waitsForUpgrade) await this.#finish(id, fate);
+    await this.#finish(id, fate);
   }
 
   async #finish(id: string, { request }: Fate): Promise<void> {
