@@ -38,6 +38,7 @@ suite("cluster: one configuration for all nodes", () => {
     hosts.push(world.launch(2, [0, 1, 2]));
     await world.until(() => hosts.every(({ isReady }) => isReady));
     assert.equal(membersOf(world.host(2)), "h0* h1* h2*");
+    for (const { node } of hosts) assert.equal(node?.cluster.level, 6);
   });
 
   test("the founding node rejects writes until all listed nodes have joined, even after a restart", async () => {

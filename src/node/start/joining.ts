@@ -21,6 +21,7 @@ import { freshSource } from "../../documents/source-name.ts";
 import {
   type BootstrapOptions,
   type StoredIdentity,
+  identityFormat,
   isConfirmed,
   isSame,
   readOrMakeIdentity,
@@ -48,7 +49,10 @@ export async function identify(
     // The last survivor must report a lost node.json, instead of waiting for a member.
     readUnconfirmed(files, path);
     const found = await findCluster(environment, cluster, options.name);
-    const joined = "expected" in found ? found : joining(found, options);
+    const joined =
+      "expected" in found
+        ? { ...found, createdAtLevel: cluster.maxLevel }
+        : joining(found, options);
     return withOwnSource(random, await readOrMakeIdentity(environment, path, options, joined));
   }
   const stored = await readOrMakeIdentity(environment, path, options);
@@ -64,7 +68,8 @@ export async function identify(
     const { restoreId, ...rest } = stored;
     const own = { restoreId, nodeId: stored.nodeId, roster: must(stored.membership).roster };
     const { clusterId, roster } = await meetRestoredMembers(environment, cluster, own);
-    return { ...rest, format: 1, clusterId, membership: { roster, isReplaceable: false } };
+    const membership = { roster, isReplaceable: false };
+    return { ...rest, format: identityFormat, clusterId, membership };
   }
   if (cluster !== undefined) await checkCluster(environment, cluster, stored);
   else if (stored.membership !== undefined || stored.expected !== undefined) {

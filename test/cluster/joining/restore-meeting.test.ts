@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { before, suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";
 import { errorText } from "../../../src/base/errors.ts";
+import { identityFormat, readIdentity } from "../../../src/node/identity/identity.ts";
 import { readinessError } from "../../../src/node/readiness.ts";
 import {
   assertAll,
@@ -44,6 +45,12 @@ suite("the first start of restored members", () => {
     await world.pass(1_000);
     return world;
   }
+
+  test("the members lock old versions out of their directories once they have met", async () => {
+    await using world = await restoredCluster(backup, "abc");
+    for (const { files } of world.all)
+      assert.equal(readIdentity(files, `${dataDirectory}/node.json`).format, identityFormat);
+  });
 
   test("P1: a member that was restored again neither opens nor votes, and is refused", async () => {
     await using world = await restoredCluster(backup, "abc");
