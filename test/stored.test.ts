@@ -99,6 +99,20 @@ async function continueWrites(db: Truba): Promise<void> {
     await db.records().set(name, "new");
     assert.equal((await db.records().get(name))?.text(), "new");
   }
+}
+
+async function expectNotes({ node, documentsNode = node }: Opened): Promise<void> {
+  const notes = `${await documentsNode.httpUrl()}/v1/documents/notes`;
+  assert.deepEqual(await (await fetch(notes)).json(), { first: 3, second: 3 });
+  await eventually(async () => {
+    const { final, transactions } = await node.node.documents.read("notes");
+    return final === transactions;
+  });
+  assert.deepEqual(await (await fetch(`${notes}?at=2`)).json(), { first: 2 });
+}
+
+async function continueNotes({ node, documentsNode = node }: Opened): Promise<void> {
+  await using db = await clientOf(documentsNode);
   await db.document("notes").patch([{ op: "add", path: "/third", value: 1 }]);
   assert.deepEqual((await db.document("notes").get()).value, { first: 3, second: 3, third: 1 });
 }
@@ -208,6 +222,7 @@ async function continueRuns(db: Truba, { runs: stored, hasInbox }: Sample): Prom
 async function continueWork(sample: Sample, opened: Opened): Promise<void> {
   await using db = await clientOf(opened.node);
   await continueWrites(db);
+  await continueNotes(opened);
   for (const part of sample.level >= 4 ? ["first", "second"] : []) await continueLevel4(db, part);
   for (const part of sample.level >= 5 ? ["first", "second"] : []) await continueLevel5(db, part);
   if (sample.hasInbox) await continueInbox(db, opened);
@@ -227,13 +242,7 @@ for (const sample of samples()) {
       withStored(sample, {}, async (opened) => {
         const { node, nodes } = opened;
         await expectSaid(node, reads, name);
-        const notes = `${await node.httpUrl()}/v1/documents/notes`;
-        assert.deepEqual(await (await fetch(notes)).json(), { first: 3, second: 3 });
-        await eventually(async () => {
-          const { final, transactions } = await node.node.documents.read("notes");
-          return final === transactions;
-        });
-        assert.deepEqual(await (await fetch(`${notes}?at=2`)).json(), { first: 2 });
+        await expectNotes(opened);
         await using db = await clientOf(node);
         for (const run of runs)
           assert.deepEqual(await shownRun(db.workflows(run.workflow), run.id), run);

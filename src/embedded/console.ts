@@ -7,7 +7,6 @@ import type { ConsoleOptions, MountedConsole } from "../client/console-options.t
 import { type NamesOf, optionsOf } from "../client/options.ts";
 import type { RespChannel } from "../client/resp/resp-channel.ts";
 import { type ConsoleBackend, type MountParts, consoleRoles } from "../protocol/console.ts";
-import { saysUnknownCommand } from "../protocol/matched-texts.ts";
 
 const consoleNames: NamesOf<ConsoleOptions> = { role: true, path: true, origins: true };
 

@@ -144,7 +144,7 @@ suite("the runbook", { skip: notBuilt || missing("openssl", "curl") }, () => {
     assert.match(await run("The disk is full"), /emails/);
     assert.match(await run("The log keeps growing"), /node-1/);
     assert.match(await run("Memory is full"), /memory/i);
-    assert.match(await run("An upgrade is stuck"), /backed up[^]*level/);
+    assert.match(await run("An upgrade is stuck"), /^Feature level +6$/m);
     assert.match(await run("The last backup is old"), /intact/);
     assert.match(await run("A handler is down"), /node-1 has reloaded/);
     assert.match(await run("Tasks or sessions are dead"), /no such mailbox/);

@@ -48,6 +48,8 @@ export interface Sample {
 export interface Opened {
   /** The node for requests. */
   readonly node: TestNode;
+  /** Set if `node` lacks changes of documents, which these nodes do not exchange. */
+  readonly documentsNode?: TestNode;
   readonly nodes: readonly TestNode[];
   readonly database?: PostgresServer;
 }
@@ -156,21 +158,22 @@ async function withCluster(name: string, start: Start, task: Task): Promise<void
     for (let n = 1; n <= shapes[kindOf(name)].nodes; n++)
       nodes.push(await start({ files: storedFiles(join(name, `data-${n}`)), cluster }));
     const last = must(nodes.at(-1));
-    const ends = nodes.map(({ node }) => node.partitions[0]?.log.status().last ?? 0);
+    const ends = nodes.map((each) => each.node.partitions[0]?.log.status().last ?? 0);
     const lag = Math.max(...ends) - must(ends.at(-1));
     if (isLagging(name)) assert.ok(lag > laggingEntriesCount, `the follower lacks ${lag} entries`);
     for (const each of nodes) ports.set(ownOf(each).port, portOf(each));
     for (const each of nodes) each.node.peers.start({ address: ownOf(each), http: undefined });
-    await Promise.all(nodes.map(({ node }) => node.peers.settled(30_000)));
-    await task({ node: isLagging(name) ? last : must(nodes[1]), nodes });
+    await Promise.all(nodes.map((each) => each.node.peers.settled(30_000)));
+    const node = must(nodes[1]);
+    await task(isLagging(name) ? { node: last, documentsNode: node, nodes } : { node, nodes });
     // It has applied the entries itself, and has not been sent a checkpoint.
     if (isLagging(name))
       assert.ok(must(last.node.partitions[0]).log.status().first <= must(ends.at(-1)));
-    const replicas = nodes.flatMap(({ node }) => node.replicas);
+    const replicas = nodes.flatMap((each) => each.node.replicas);
     const digests = () => new Set(replicas.map(({ id, state }) => `${id} ${state.digest}`));
     await eventually(() => digests().size === shapes[kindOf(name)].partitions);
   } finally {
-    await Promise.all(nodes.map((node) => node.stop()));
+    await Promise.all(nodes.map((each) => each.stop()));
   }
 }
 
