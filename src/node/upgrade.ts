@@ -148,7 +148,7 @@ export class Upgrade {
   }
 
   get #processReasons(): string[] {
-    const names = new Set(Array.from(this.#oldProcesses, ({ process }) => process));
+    const names = new Set(Array.from(this.#oldProcesses, (old) => old.process));
     return Array.from(names, (name) => `process ${name} runs an older version: upgrade or stop it`);
   }
 

@@ -9,8 +9,8 @@ import { minVersion } from "../base/feature-level.ts";
 import type { ListedClient } from "./server-context.ts";
 
 /** Throws TrubaError NOTSUPPORTED. */
-export function refuseOldLibrary({ hasAskedHeartbeat, libraryName, process }: ListedClient): void {
-  if (!hasAskedHeartbeat || libraryName !== "" || process !== "") return;
+export function refuseOldLibrary(client: ListedClient): void {
+  if (!client.hasAskedHeartbeat || client.libraryName !== "" || client.process !== "") return;
   const text = `this node needs the Truba library ${minVersion} or newer; run "npm install truba@latest" in the application. A client of your own must first send CLIENT SETINFO LIB-NAME`;
   throw new TrubaError("NOTSUPPORTED", text);
 }

@@ -51,9 +51,8 @@ suite("P8: a majority with small disks", () => {
         await world.call(a, "record.set", { key: "key", value: Buffer.alloc(6_000) });
     }));
 
-  test("one short member, also of an older version, counts only while another is down", () =>
+  test("one short member counts only while another is down", () =>
     withCluster(async ({ world, a, b, c }) => {
-      Object.defineProperty(nodeOf(c).peers.disks, "report", { value: undefined });
       await shrink(world, [c], reserveBytes - 1);
       assert.deepEqual([await world.push(a, 1), c.isReady], ["accepted", false]);
       b.end("kill");

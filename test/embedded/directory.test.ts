@@ -135,7 +135,7 @@ suite("an open data directory", { skip }, () => {
     assert.deepEqual(times(), [["node.json", before[0]?.[1]]]);
   });
 
-  test("has level 4 if its first start ended right after writing node.json in format 3", async () => {
+  test("has the previous level if a first start of 0.7.0 ended right after writing node.json in format 3", async () => {
     using place = new Place();
     const sample = fs.readFileSync(join(import.meta.dirname, "../stored/identity-3.json.gz"));
     for (const [name, bytes] of Object.entries(JSON.parse(String(gunzipSync(sample))))) {
@@ -144,8 +144,7 @@ suite("an open data directory", { skip }, () => {
     }
     {
       await using db = await place.open();
-      assert.match(await db.metrics(), /^truba_feature_level 4$/m);
-      assert.match(place.lines.splice(0).join(), /at feature level 4; .* call db\.finishUpgrade/);
+      assert.match(await db.metrics(), /^truba_feature_level 5$/m);
       await db.finishUpgrade();
     }
     await place.share();

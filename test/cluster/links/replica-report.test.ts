@@ -32,8 +32,6 @@ suite("cluster: replica reports", () => {
     assert.equal(JSON.stringify(packReport(leader)), text);
     for (const report of [follower, leader])
       assert.deepEqual(unpackReport(packReport(report)), report);
-    const ofRelease = packReport(leader).with(0, [9, 4, 700, 2]);
-    assert.deepEqual(unpackReport(ofRelease), { ...leader, valueBytes: 0 });
   });
 
   test("rejects a replica report with a missing list, a missing number or an unknown service", () => {

@@ -108,7 +108,7 @@ suite("the package", { skip: notBuilt }, () => {
 
   test("the tarball holds only code, types, the manual and the files that it links to", () => {
     const wanted = [
-      /^(package\.json|README\.md|CONTRIBUTING\.md|LICENSE)$/,
+      /^(package\.json|README\.md|CHANGELOG\.md|CONTRIBUTING\.md|LICENSE)$/,
       /^dist\/(.+\.c?js|.+\.d\.c?ts|licences\.md|sbom\.cdx\.json)$/,
       /^docs\/(\w+\/)?[\w-]+\.(md|png|svg)$/,
       /^bench\/(README\.md|\w+\.svg)$/,
@@ -123,6 +123,7 @@ suite("the package", { skip: notBuilt }, () => {
       [],
     );
     for (const path of [
+      "CHANGELOG.md",
       "dist/index.js",
       "dist/index.d.ts",
       "dist/browser.js",
