@@ -3,7 +3,6 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
-import { levelOperation } from "../../src/machines/members/level.ts";
 import { OperationWriter } from "../../src/machines/operation.ts";
 import type { Outcome } from "../../src/machines/outcome.ts";
 import { detached } from "../../src/machines/owner.ts";
@@ -23,7 +22,7 @@ class Nodes {
   readonly worlds: PartitionWorld<CommonLog>[] = [];
   readonly #silent = new Set<number>();
 
-  static async open(count: number, level = 1): Promise<Nodes> {
+  static async open(count: number): Promise<Nodes> {
     const nodes = new Nodes();
     const database = new CommonDatabase(nodes.clock, new SeededRandom(1));
     const watch = { heard: (node: number) => !nodes.#silent.has(node), deadAfterTicks };
@@ -31,7 +30,6 @@ class Nodes {
       const log = new CommonLog(database);
       nodes.worlds.push(await PartitionWorld.over(log, nodes.clock, node * 100, node, watch));
     }
-    if (level > 1) nodes.world(1).partition.propose(levelOperation(level));
     await nodes.clock.advanceSettled(2_000);
     return nodes;
   }
@@ -117,25 +115,21 @@ suite("silent nodes (P4)", () => {
     assert.equal(new Set(states).size, 1, states.join());
   });
 
-  for (const [level, effect] of [
-    [2, "releases"],
-    [3, "spares"],
-  ] as const)
-    test(`at level ${level}, a late declaration of a gateway's death ${effect} its new leases`, async () => {
-      const nodes = await Nodes.open(2, level);
-      await nodes.push(1);
-      await nodes.pop(gateway);
-      nodes.cut(gateway);
-      nodes.cut(2);
-      await nodes.clock.advanceSettled((deadAfterTicks + 1) * 1_000);
-      nodes.cut(gateway, false);
-      assert.equal((await nodes.pop(gateway)).length, 1);
-      await nodes.clock.advanceSettled(deadAfterTicks * 1_000);
-      nodes.cut(2, false);
-      await nodes.clock.advanceSettled(3_000);
-      await nodes.push(2);
-      assert.equal((await nodes.pop(1)).length + (await nodes.pop(1)).length, level === 3 ? 1 : 2);
-    });
+  test("a late declaration of a gateway's death spares its new leases", async () => {
+    const nodes = await Nodes.open(2);
+    await nodes.push(1);
+    await nodes.pop(gateway);
+    nodes.cut(gateway);
+    nodes.cut(2);
+    await nodes.clock.advanceSettled((deadAfterTicks + 1) * 1_000);
+    nodes.cut(gateway, false);
+    assert.equal((await nodes.pop(gateway)).length, 1);
+    await nodes.clock.advanceSettled(deadAfterTicks * 1_000);
+    nodes.cut(2, false);
+    await nodes.clock.advanceSettled(3_000);
+    await nodes.push(2);
+    assert.equal((await nodes.pop(1)).length + (await nodes.pop(1)).length, 1);
+  });
 
   test("a declaration with an expiry keeps the bytes of feature level 3", () => {
     const writer = new OperationWriter();

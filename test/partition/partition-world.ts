@@ -87,9 +87,12 @@ export class PartitionWorld<L extends SharedLog = MemoryLog> implements OutcomeS
     return must(this.#partition);
   }
 
-  /** The batches that went into the log. */
+  /** The batches that went into the log, without the one that sets the feature level at the start. */
   get batches(): LoggedBatch[] {
-    return this.#appended.map(decodeBatch).filter((batch) => batch !== undefined);
+    return this.#appended
+      .map(decodeBatch)
+      .filter((batch) => batch !== undefined)
+      .filter(({ operations }) => operations.some(({ operation }) => operation.kind !== "level"));
   }
 
   /** The number of operations in each batch. */

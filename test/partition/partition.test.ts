@@ -17,7 +17,7 @@ suite("batching operations", () => {
       assert.deepEqual(world.answer(tag), { kind: "record", status: "created", version: i + 1 });
     }
     assert.deepEqual(world.batchSizes, [1, 1, 1]);
-    assert.deepEqual(pluck(world.batches, "sequence"), [1, 2, 3]);
+    assert.deepEqual(pluck(world.batches, "sequence"), [2, 3, 4]);
   });
 
   test("a busy partition batches all accumulated operations in call order", async () => {

@@ -58,7 +58,7 @@ suite("a follower", () => {
     assert.deepEqual(loadOf(world), nothing);
   });
 
-  test("a follower returns LOADING with a retry delay until it has registered as a writer", async () => {
+  test("a follower returns LOADING with a retry delay until it has registered and set its level", async () => {
     const world = await open();
     assert.equal(world.partition.serves, false);
     world.log.lose(7);
@@ -66,6 +66,9 @@ suite("a follower", () => {
     const refusal = world.partition.admission.admit();
     assert.equal(refusal?.code, "LOADING");
     assert.equal(refusal.retryAfterMs, limits.notLeaderRetryAfterMs);
+    world.log.takeOver();
+    await world.run();
+    assert.equal(world.partition.admission.admit()?.code, "LOADING");
     world.log.takeOver();
     await world.run();
     assert.equal(world.partition.admission.admit(), undefined);

@@ -4,14 +4,14 @@ import { suite, test } from "node:test";
 import { MemberWorld, Roster } from "./member-world.ts";
 
 suite("the address of a member (D17)", () => {
-  for (const isOld of [false, true]) {
-    const version = isOld ? "version 0.4.0" : "this version";
-    test(`D17: exchanges nothing with another cluster's node (${version}) under a member's name`, async () => {
+  for (const hasNoCluster of [false, true]) {
+    const kind = hasNoCluster ? "without a cluster id" : "with its cluster id";
+    test(`D17: exchanges nothing with another cluster's node (${kind}) under a member's name`, async () => {
       await using world = new MemberWorld();
       const [a, , c] = await world.three();
       await a.writeFinal("customers", "count");
       await c.stop();
-      const foreign = await world.join("c", { roster: new Roster("staging"), isOld });
+      const foreign = await world.join("c", { roster: new Roster("staging"), hasNoCluster });
       await foreign.write("settings", "ofStaging");
       await world.pass(60_000);
       assert.equal(a.documents.head("settings"), undefined);
@@ -39,15 +39,6 @@ suite("the address of a member (D17)", () => {
     assert.deepEqual(await a.keys("default"), []);
     const link = a.links.status().find(({ address }) => address === "c");
     assert.match(link?.trouble ?? "", /not a Truba node/);
-  });
-
-  test("links with a member of version 0.4.0, which is identified by its node id", async () => {
-    await using world = new MemberWorld();
-    const old = await world.join("old", { isOld: true });
-    const fresh = await world.join("new");
-    await fresh.writeFinal("notes", "ofNew");
-    await old.writeFinal("notes", "ofOld");
-    assert.deepEqual(await fresh.keys("notes"), ["ofNew", "ofOld"]);
   });
 
   test("links with a configured peer that belongs to another cluster", async () => {

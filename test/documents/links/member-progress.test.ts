@@ -80,12 +80,12 @@ suite("catching up a member's documents (D15)", () => {
     for (let n = 0; n < 20; n++) assert.deepEqual(d.documents.head(`d${n}`)?.vclock, { b: 1 });
   });
 
-  test("catching up skips members that are down or have no HTTP port, and works with 0.4.0", async () => {
+  test("catching up skips members that are down or have no HTTP port", async () => {
     await using world = new MemberWorld();
     await (await world.join("down")).stop();
     await world.join("closed", { listens: false });
     world.network.cut("closed", "new");
-    await (await world.join("old", { isOld: true })).write("notes", "ofOld");
+    await (await world.join("old")).write("notes", "ofOld");
     const fresh = await world.join("new");
     await world.until(() => fresh.links.isCaughtUp(), 100);
     assert.deepEqual(fresh.documents.head("notes")?.vclock, { old: 1 });

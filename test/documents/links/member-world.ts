@@ -39,8 +39,8 @@ export interface MachineSetup {
   readonly address?: string;
   readonly listens?: boolean;
   readonly peers?: readonly string[];
-  /** Links like version 0.4.0: sends no cluster id, and treats members as configured peers. */
-  readonly isOld?: boolean;
+  /** Sends no cluster id, and treats members as configured peers. */
+  readonly hasNoCluster?: boolean;
 }
 
 export class MemberWorld {
@@ -130,7 +130,7 @@ export class Machine {
     const world = this.#world;
     const { clock, network } = world;
     const { files, source, roster } = this;
-    const { listens = true, peers = [], isOld = false } = this.#setup;
+    const { listens = true, peers = [], hasNoCluster = false } = this.#setup;
     const warn = (_facts: object, text: string): void => void this.warnings.push(text);
     const logger: Logger = { debug() {}, info() {}, warn, error: warn };
     const options = { name: source, partitions: 1, walSegmentBytes: 1_048_576 };
@@ -155,7 +155,7 @@ export class Machine {
       random: world.random(),
       logger,
       peers: peers.map(peerAt),
-      ...(isOld ? {} : { cluster }),
+      ...(hasNoCluster ? {} : { cluster }),
     });
     if (listens)
       network.listen(this.address, { version: 1, accept: (link) => links.acceptTruba(link) });
