@@ -11,6 +11,6 @@ import type { ListedClient } from "./server-context.ts";
 /** Throws TrubaError NOTSUPPORTED. */
 export function refuseOldLibrary(client: ListedClient): void {
   if (!client.hasAskedHeartbeat || client.libraryName !== "" || client.process !== "") return;
-  const text = `this node needs the Truba library ${minVersion} or newer; run "npm install truba@latest" in the application. A client of your own must first send CLIENT SETINFO LIB-NAME`;
+  const text = `this node needs the Truba library ${minVersion} or newer; update the package truba in the application. A client of your own must first send CLIENT SETINFO LIB-NAME`;
   throw new TrubaError("NOTSUPPORTED", text);
 }

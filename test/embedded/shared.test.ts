@@ -183,7 +183,7 @@ suite("a shared directory", () => {
     await using _ = await folder.open();
     const old = greet(folder, "HEARTBEAT", "TRUBA.OWNER", "QUEUE.SUBSCRIBE default CREDIT 1");
     const refusals = () =>
-      old.replies().match(/-NOTSUPPORTED .* 0.8.0 or newer; run "npm install/g);
+      old.replies().match(/-NOTSUPPORTED .* 0.8.0 or newer; update the package/g);
     await until(() => refusals()?.length === 2).finally(() => old.socket.destroy());
   });
 
