@@ -212,7 +212,7 @@ async function checkRestored(data: string, valueOf: (index: number) => Buffer): 
   let found = 0;
   for (let after: number | undefined; found < backlogCount;) {
     const tasks = await copy.peek({ state: "waiting", count: 250, ...(after && { after }) });
-    for (const { value } of tasks) assert.ok(valueOf(found++).equals(value));
+    for (const task of tasks) assert.ok(valueOf(found++).equals(task.bytes()));
     after = must(tasks.at(-1), `only ${found} tasks were restored`).task;
   }
 }

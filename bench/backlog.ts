@@ -125,7 +125,7 @@ async function drain(data: string): Promise<Figures[]> {
       let acknowledged: Promise<void> | undefined;
       for (const end = index + stretchCount; index < end; index++) {
         const next = await tasks.next();
-        if (next.done === true || !valueOf(index).equals(next.value.value))
+        if (next.done === true || !valueOf(index).equals(next.value.bytes()))
           assert.fail(`task ${index} is wrong`);
         acknowledged = next.value.ack();
       }

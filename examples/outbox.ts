@@ -9,7 +9,7 @@
  * Kill it at any moment and start it again: no order is lost, none is written twice, no mail is
  * missing.
  */
-import { open, queue, records, session } from "../src/index.ts";
+import { open, queue, records, session, text } from "../src/index.ts";
 
 interface Order {
   readonly key: string;
@@ -19,7 +19,7 @@ interface Order {
 // All names share one {tag}, because an atomic group works on a single partition.
 const orders = queue("{shop}orders", { lease: "30s" });
 const mails = queue("{shop}mails");
-const shipments = session("shipment", { delay: "1s", spread: 0, repeats: 0 });
+const shipments = session("shipment", { record: text(), delay: "1s", spread: 0, repeats: 0 });
 const book = records();
 
 const [directory = "./outbox-data", count = "100"] = process.argv.slice(2);
@@ -50,7 +50,7 @@ await using _worker = db.queue(orders).work({ concurrency: 8 }, async (task) => 
 });
 
 await using _shipping = db.sessions(shipments).handle({ concurrency: 8 }, (shipment) => {
-  const steps = shipment.records.map((record) => Buffer.from(record).toString());
+  const steps = shipment.records;
   // The process that opened this session died before committing; another worker has the order.
   if (!steps.includes("ordered")) return { delete: true };
   if (!steps.includes("shipped")) return { append: "shipped" };

@@ -83,7 +83,7 @@ async function drain(db: Truba, name: string): Promise<string[]> {
   const payloads: string[] = [];
   const queue = db.queue(name);
   for (let task = await queue.pop(); task !== undefined; task = await queue.pop()) {
-    payloads.push(Buffer.from(task.value).toString());
+    payloads.push(task.text());
     await task.ack();
   }
   return payloads;

@@ -44,7 +44,7 @@ await Promise.all([db.queue(questions).create(), db.queue("bytes").create()]);
 db.queue(questions).work({ onError() {} }, ({ value }) =>
   value === "bad" ? Promise.reject(new FatalError("no answer")) : Number(value),
 );
-db.queue("bytes").work((task) => task.ack({ result: Uint8Array.of(255, 0) }));
+db.queue("bytes").work((task) => task.text());
 
 const ids = ["retried", "cancelled", "scoped", "rewound"];
 for (const id of ids) await runs.start({ sku: "pear" }, { id });

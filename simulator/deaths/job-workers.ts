@@ -50,8 +50,8 @@ export function failureOf({ id }: Job): string {
 }
 
 export function workOnJobs(db: Truba, queues: readonly QueuePlan[], own: WorkerProcess) {
-  const onDead: DeadTaskHandler<Uint8Array> = async ({ value }, { message: reason }) => {
-    const { id: job, hookMs } = JSON.parse(Buffer.from(value).toString()) as Job;
+  const onDead: DeadTaskHandler<unknown> = async ({ value }, { message: reason }) => {
+    const { id: job, hookMs } = value as Job;
     own.note({ event: "hook started", job, reason });
     if (hookMs > 0) await own.sleep(hookMs);
     const fails = own.chance(0.05);

@@ -439,6 +439,8 @@ export const limits = {
   historyNotesCount: 256,
   /** A call reserves this much for its end, and again for its undo, beside the names in them. */
   callAllowanceBytes: 200,
+  /** Without a `result` schema, a task's larger result is dropped once a history is half full. */
+  unaskedResultBytes: 64,
   /** Length to which the texts of an error are cut if a history is short of space. */
   historyShortErrorBytes: 80,
   /** The allowance of a call within a map, whose records are short. */

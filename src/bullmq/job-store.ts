@@ -122,7 +122,7 @@ export class JobStore {
     return this.logger.noted(notSupported(what, way));
   }
 
-  async records(): Promise<Records<string, Uint8Array>> {
+  async records(): Promise<Records<string, unknown>> {
     return (await this.#db).records();
   }
 

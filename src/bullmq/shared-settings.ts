@@ -55,7 +55,7 @@ export class SharedSettings {
     if (claim === undefined) return this.#own.rate !== null;
     this.#unchangedCount = claim.version === this.#claimVersion ? this.#unchangedCount + 1 : 0;
     this.#claimVersion = claim.version;
-    const isOwn = Buffer.from(claim.value).toString() === JSON.stringify(this.#own.rate);
+    const isOwn = claim.text() === JSON.stringify(this.#own.rate);
     return isOwn || this.#unchangedCount >= claimLifeCount;
   }
 

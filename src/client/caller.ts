@@ -4,6 +4,8 @@
  * if the last attempt failed with another error (P7). The writes to one target are applied in the
  * order of their calls (P11); see write-lines.ts.
  */
+import { must } from "../base/assert.ts";
+import { maxLevel } from "../base/feature-level.ts";
 import { present } from "../base/present.ts";
 import { type Clock, delayInTicks } from "../base/time/clock.ts";
 import { consoleLogger } from "../base/console-logger.ts";
@@ -32,6 +34,7 @@ import { ChanceGroups } from "./chance-groups.ts";
 import type { ConsoleOptions, MountedConsole } from "./console-options.ts";
 import { type Change, changeAttempts } from "./documents/retried-change.ts";
 import { givenPair, givenRequest } from "./given-request.ts";
+import { idWithGivenValues } from "./given-values.ts";
 import { Isolation } from "./isolation.ts";
 import { withLibraryAdvice } from "./library-advice.ts";
 import type { NamesOf } from "./options.ts";
@@ -249,7 +252,8 @@ export class Caller {
   ): Promise<ResponseOf<V>> {
     if (!(request instanceof Promise)) return this.call(verb, request, limited);
     const targets = targetsOf({ verb, request: names } as AnyRequest);
-    return this.unready.inTurn(targets, request, limited, (ready, turn) =>
+    const checked = this.unready.checked(request, limited.signal);
+    return this.unready.inTurn(targets, checked, limited, (ready, turn) =>
       this.call(verb, ready, turn),
     );
   }
@@ -284,7 +288,8 @@ export class Caller {
     const row = verbs[verb];
     let sent = request;
     const waitMs = "waitMs" in request ? request.waitMs : 0;
-    const attempt = (options: CallOptions) => this.channel.call(verb, sent, options);
+    let attempt = (options: CallOptions) => this.channel.call(verb, sent, options);
+    if (limited.requestId !== undefined) attempt = this.#comparingGiven(attempt, request);
     // A run's id chooses its partition. For a session without a tag, the request id does.
     if (limited.hasRandomId === true || (row.traits.partition === "tag" && !("tag" in request)))
       return this.#once(attempt, noTargets, limited, waitMs, () => {
@@ -369,7 +374,19 @@ export class Caller {
   #sendAtomic(requests: readonly AnyRequest[], limited: OwnCallOptions) {
     this.#pushBatches.flush();
     const targets = this.#targetsOf(requests, limited);
-    return this.#once((options) => this.channel.atomic(requests, options), targets, limited);
+    let attempt = (options: CallOptions) => this.channel.atomic(requests, options);
+    if (limited.requestId !== undefined) attempt = this.#comparingGiven(attempt, requests);
+    return this.#once(attempt, targets, limited);
+  }
+
+  /** Lets the node recognize a repeat whose defaults differ. That needs the newest feature level. */
+  #comparingGiven<T>(
+    attempt: (options: CallOptions) => Promise<T>,
+    request: object,
+  ): (options: CallOptions) => Promise<T> {
+    const idOf = this.channel.level === maxLevel ? idWithGivenValues(request) : undefined;
+    if (idOf === undefined) return attempt;
+    return (options) => attempt({ ...options, requestId: idOf(must(options.requestId)) });
   }
 
   /** As {@link atomic}, for one part of a `pushEach`, which has a span of its own kind. */

@@ -5,8 +5,10 @@
  */
 import type { StandardSchemaV1 } from "@standard-schema/spec";
 import { TrubaError } from "../base/errors.ts";
+import type { Recorded } from "../base/json.ts";
 import { limits } from "../base/limits.ts";
 import { present, without } from "../base/present.ts";
+import { isBytes } from "../base/realm.ts";
 import { refuseSurplus } from "../base/surplus-arguments.ts";
 import { slotOf } from "../slots/slots.ts";
 import type { QueueSettings } from "../protocol/results/queue-results.ts";
@@ -16,12 +18,15 @@ import { nameGiven, type NamesOf, optionsOf } from "./options.ts";
 import { policiesOf, policyOptionNames } from "./queues/queue-policies.ts";
 import type { QueueOptions } from "./queues/queue-settings.ts";
 import { priorityFields } from "./queues/priority-fields.ts";
+import { acceptAll, SchemaValues } from "./schema-values.ts";
 import {
+  byteValues,
+  type ParsedValue,
+  rawRecords,
   rawValues,
   type SchemaOrNone,
-  SchemaValues,
+  textValues,
   type ValueCodec,
-  acceptAll,
 } from "./values.ts";
 import { counterparts, taskCounterparts } from "./counterparts.ts";
 
@@ -34,20 +39,53 @@ export type RawIn = Uint8Array | string | number | boolean | null | object;
 export type InOf<S extends SchemaOrNone, Raw = RawIn> = "~standard" extends keyof S
   ? StandardSchemaV1.InferInput<NonNullable<S>>
   : Raw;
-/** The type that is read with a schema, or bytes without one. */
-export type OutOf<S extends SchemaOrNone> = "~standard" extends keyof S
+/** The type that is read with a schema, or `Raw` without one: an object or array. */
+export type OutOf<S extends SchemaOrNone, Raw = ParsedValue> = "~standard" extends keyof S
   ? StandardSchemaV1.InferOutput<NonNullable<S>>
-  : Uint8Array;
+  : Raw;
 
 /**
- * A schema that gives JSON values a type and checks nothing. A Date in a value is read back as a
- * string, so writing one prints a warning on the console, once per definition. Results cause no
- * warning.
+ * A schema that gives JSON values a type and checks nothing. Readers get that type as JSON delivers
+ * it, so a Date is a string.
  * @example const emailQueue = queue("emails", { schema: json<{ to: string }>() });
  */
-export function json<T = unknown>(): StandardSchemaV1<T, T> {
+export function json<T = unknown>(): StandardSchemaV1<T, unknown extends T ? T : Recorded<T>> {
   refuseSurplus("json", 0, arguments);
-  return { "~standard": { version: 1, vendor: "truba", validate: acceptAll } };
+  return ownSchema(acceptAll<unknown extends T ? T : Recorded<T>>);
+}
+
+/**
+ * A schema for text, which is stored as UTF-8 and not as JSON.
+ * @example const lines = queue("lines", { schema: text() });
+ */
+export function text(): StandardSchemaV1<string, string> {
+  refuseSurplus("text", 0, arguments);
+  return ownSchema(acceptText);
+}
+
+/**
+ * A schema whose readers get the stored bytes. Values are written as they are without a schema.
+ * @example const images = queue("images", { schema: bytes() });
+ */
+export function bytes(): StandardSchemaV1<RawIn, Uint8Array> {
+  refuseSurplus("bytes", 0, arguments);
+  return ownSchema(acceptBytes);
+}
+
+function ownSchema<In, Out>(
+  validate: (value: unknown) => StandardSchemaV1.Result<Out>,
+): StandardSchemaV1<In, Out> {
+  return { "~standard": { version: 1, vendor: "truba", validate } };
+}
+
+/** These two run only for workflows and documents, whose values are always JSON. */
+function acceptText(value: unknown): StandardSchemaV1.Result<string> {
+  return typeof value === "string" ? { value } : { issues: [{ message: "it must be text" }] };
+}
+
+function acceptBytes(value: unknown): StandardSchemaV1.Result<Uint8Array> {
+  const message = "bytes() is for queues, records and sessions; here a value must be JSON";
+  return isBytes(value) ? { value } : { issues: [{ message }] };
 }
 
 const queueNames: NamesOf<QueueOptions> = {
@@ -76,7 +114,7 @@ export interface QueueDefinition<In, Out = In, Result = unknown, ResultInput = u
 export function queue<S extends SchemaOrNone = undefined, R extends SchemaOrNone = undefined>(
   name: string,
   options?: QueueOptions<S, R>,
-): QueueDefinition<InOf<S>, OutOf<S>, OutOf<R>, InOf<R, unknown>> {
+): QueueDefinition<InOf<S>, OutOf<S>, OutOf<R, unknown>, InOf<R, unknown>> {
   refuseSurplus("queue", 2, arguments);
   const of = `queue "${nameGiven(name, "the name of a queue")}"`;
   const given = optionsOf<QueueOptions<S, R>>(options, queueNames, of);
@@ -90,7 +128,7 @@ export function queue<S extends SchemaOrNone = undefined, R extends SchemaOrNone
  * or through the option `sessions` of `open`.
  */
 export interface SessionOptions<S extends SchemaOrNone = undefined> {
-  /** The schema of a session's records. Default: bytes. */
+  /** The schema of a session's records. Default: objects and arrays, unchecked. */
   readonly record?: S;
   /**
    * A unique number, 0 to 4,294,967,295. Sessions store it instead of the name, so the kind can be
@@ -163,7 +201,7 @@ export function session<S extends SchemaOrNone = undefined>(
     maxBytes,
     silenceMs: optionalMs(silence, `silence of ${name}`),
   });
-  return { kind, settings, values: codecOf(given.record, name) };
+  return { kind, settings, values: codecOf(given.record, name, rawRecords) };
 }
 
 /** Records of one type, defined by {@link records}. */
@@ -194,8 +232,12 @@ export function definitionOf<Definition extends { readonly values: unknown }>(
 function codecOf<S extends SchemaOrNone, Raw = RawIn>(
   schema: S | undefined,
   name: string,
+  raw: ValueCodec<never, unknown> = rawValues,
 ): ValueCodec<InOf<S, Raw>, OutOf<S>> {
-  const values = schema === undefined ? rawValues : new SchemaValues(schema, name);
+  const validate = schema?.["~standard"].validate;
+  const own =
+    validate === acceptText ? textValues : validate === acceptBytes ? byteValues : undefined;
+  const values = schema === undefined ? raw : (own ?? new SchemaValues(schema, name));
   return values as ValueCodec<InOf<S, Raw>, OutOf<S>>;
 }
 
@@ -217,10 +259,10 @@ function queueSettings(
 
 /** Derives a dead-letter queue name that hashes to the same slot as the queue. */
 function deadLetterOf(name: string): string {
-  const bytes = new TextEncoder();
-  const slot = slotOf(bytes.encode(name));
+  const encoder = new TextEncoder();
+  const slot = slotOf(encoder.encode(name));
   for (const candidate of [`{${name}}.dead`, `${name}.dead`])
-    if (slotOf(bytes.encode(candidate)) === slot) return candidate;
+    if (slotOf(encoder.encode(candidate)) === slot) return candidate;
   throw new TrubaError(
     "BADVALUE",
     `cannot derive a dead-letter name for queue "${name}" because of its braces; set deadLetter to a queue with the same {tag}`,

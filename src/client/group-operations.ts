@@ -31,6 +31,7 @@ import {
   versionNames,
 } from "./records.ts";
 import { Session } from "./sessions/session.ts";
+import { decodeRecord } from "./sessions/session-records.ts";
 import {
   placeNames,
   type NewSessionOptions,
@@ -228,7 +229,7 @@ export class GroupSessions<In, Out = In> {
       key: tagKey(tag),
       async done(response) {
         const held = keeper.hold(response, { detached, after });
-        const records = encoded === undefined ? [] : [await values.decode(await encoded)];
+        const records = encoded === undefined ? [] : [await decodeRecord(values, await encoded)];
         const createdAtMs = keeper.caller.channel.serverNowMs();
         return new Session({ held, keeper, values }, { kind, repeats: 0, createdAtMs, records });
       },
@@ -357,7 +358,7 @@ export class GroupSession<In, Out = In> {
       request: whenReady(encoded, (data) => ({ ...owned.request, data })),
       done: async (response) => {
         held.answered(response);
-        const decoded = await values.decode(await encoded);
+        const decoded = await decodeRecord(values, await encoded);
         if (verb === "session.replace") Session.forget(this.#session);
         Session.remember(this.#session, response.recordsCount - 1, decoded);
       },

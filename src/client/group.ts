@@ -45,7 +45,7 @@ import type {
   WorkflowTypes,
 } from "./workflows/definition.ts";
 import { GroupWorkflows } from "./workflows/group-workflows.ts";
-import { whenAllReady, whenReady } from "./values.ts";
+import { type ParsedValue, whenAllReady, whenReady } from "./values.ts";
 import { isOrdered } from "./write-targets.ts";
 
 /** Makes an `atomic` callback that returns a promise a type error, with a message that says why. */
@@ -166,7 +166,7 @@ export class Group {
     kind: string,
     options: SessionOptions<S> | undefined,
   ): GroupSessions<InOf<S>, OutOf<S>>;
-  sessions(kind: string): GroupSessions<RawIn, Uint8Array>;
+  sessions(kind: string): GroupSessions<RawIn, ParsedValue>;
   sessions(...given: unknown[]): GroupSessions<never, unknown> {
     const defined = sessionOf(given);
     return new GroupSessions(defined, this.#sessions, this.#record);
@@ -254,7 +254,7 @@ export class Group {
     let sent: readonly AnyRequest[] = [];
     let responses: readonly unknown[];
     try {
-      const requests = this.#requests();
+      const requests = caller.unready.checked(this.#requests(), options.signal);
       const onFull = (error: unknown, tries: number): void => {
         if (recorded.every((one) => one.onFull === undefined)) throw error;
         for (const one of recorded) one.onFull?.(error, tries);

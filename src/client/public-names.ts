@@ -1,5 +1,6 @@
 /** The exports shared by the package's two entry points. Nothing else imports this file. */
 export { type ErrorCode, TrubaError } from "../base/errors.ts";
+export type { Recorded } from "../base/json.ts";
 export type { HandlerContext } from "./attempt.ts";
 export type { StopOptions } from "./stop-options.ts";
 export type { BackoffOptions } from "./backoff.ts";
@@ -8,6 +9,7 @@ export type { GroupRefusal } from "../protocol/channel.ts";
 export type { ConsoleHandler, ConsoleOptions, MountedConsole } from "./console-options.ts";
 export type { Consumer, ConsumeOptions } from "./queues/consumer.ts";
 export {
+  bytes,
   type InOf,
   json,
   type OutOf,
@@ -20,6 +22,7 @@ export {
   type SessionDefinition,
   type SessionOptions,
   type SessionSettings,
+  text,
 } from "./definitions.ts";
 export type {
   DocumentChangeOptions,
@@ -89,7 +92,7 @@ export type { TaskResult } from "./queues/task-result.ts";
 export type { AckOptions, TaskUpdate, NackOptions, ResultHandler, Task } from "./queues/task.ts";
 export type { ScheduleOptions, Schedules, SeenSchedule } from "./schedules.ts";
 export { Truba, type TrubaOptions } from "./truba.ts";
-export type { ReadableValue, ValueCodec } from "./values.ts";
+export type { ParsedValue, ReadableValue, ValueCodec } from "./values.ts";
 export type { BatchOptions } from "./queues/batch-options.ts";
 export type { BatchContext, BatchHandler } from "./queues/task-batches.ts";
 export type { TaskHandler, Worker, WorkOptions } from "./queues/worker.ts";
@@ -99,7 +102,6 @@ export type {
   MapOptions,
   NamedSignal,
   QuestionName,
-  Recorded,
   ScopeOptions,
   SignalName,
   SignalValue,

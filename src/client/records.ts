@@ -16,7 +16,7 @@ import {
 import type { RecordDefinition } from "./definitions.ts";
 import { type Duration, optionalMs } from "./duration.ts";
 import { nameGiven, type NamesOf, optionsOf } from "./options.ts";
-import { pooledBytes, readable, type ReadableValue, whenReady } from "./values.ts";
+import { pooledBytes, readable, type ReadableValue, whenReady, withDecoded } from "./values.ts";
 
 /** Conditions and expiry of a `set`; at most one condition. */
 export interface SetOptions {
@@ -64,6 +64,7 @@ export interface SetResult {
 
 /** A record that was read. */
 export interface RecordValue<Out> extends ReadableValue {
+  /** Without a schema, it throws TrubaError BADVALUE unless the value is an object or array. */
   readonly value: Out;
   /** The current version; pass it as `ifVersion` for a conditional write. */
   readonly version: number;
@@ -112,7 +113,10 @@ export class Records<In, Out = In> {
     const limited = optionsOf(options, limitNames, "get");
     const { value, version } = await this.#caller.call("record.get", request, limited);
     if (value === null) return undefined;
-    return readable({ value: await this.#definition.values.decode(value), version }, value);
+    const { values } = this.#definition;
+    if (values.maybeDecode === undefined)
+      return readable({ value: await values.decode(value), version }, value);
+    return readable(await withDecoded({ version }, "value", values, value), value);
   }
 
   /**

@@ -14,9 +14,17 @@ import {
   type WriteOptions,
 } from "./caller.ts";
 import { type Duration, momentMs, optionalMs, type Time } from "./duration.ts";
+import { jsonText } from "./json-value.ts";
 import { nameGiven, type NamesOf, optionsOf } from "./options.ts";
 import { type KeepRule, profileFields } from "./queues/queue-options.ts";
-import { type ValueCodec, withValue } from "./values.ts";
+import { SchemaValues } from "./schema-values.ts";
+import {
+  pooledBytes,
+  readable,
+  type ReadableValue,
+  type ValueCodec,
+  withDecoded,
+} from "./values.ts";
 import { defineWhereAvailable } from "./workflows/define.ts";
 
 /** Options of `create`. One of `cron`, `every` and `at` is required. */
@@ -97,10 +105,12 @@ const createNames: NamesOf<ScheduleOptions> = {
 };
 
 /** A schedule with its value. */
-export interface SeenSchedule<Out> extends ScheduleFields {
+export interface SeenSchedule<Out> extends ScheduleFields, ReadableValue {
   /** Throws TrubaError BADVALUE if it does not fit the schema. */
   readonly value: Out;
 }
+
+export const sharedByFirings = "of a schedule's value, which all its firings would share";
 
 type ScheduleOwner = Pick<RequestOf<"schedule.get">, "queue" | "kind" | "workflow">;
 
@@ -154,7 +164,7 @@ export class Schedules<In, Out = In> {
     };
     const define = () =>
       this.#defining && defineWhereAvailable(this.#caller, this.#defining, { signal });
-    const ready = Promise.resolve(this.#values.encode(value)).then(async (payload) => ({
+    const ready = this.#encode(value).then(async (payload) => ({
       request: { ...fields, payload },
       refusal: await define(),
     }));
@@ -176,7 +186,7 @@ export class Schedules<In, Out = In> {
   async get(name: string, options?: CallLimits): Promise<SeenSchedule<Out>> {
     const given = optionsOf(options, limitNames, "get");
     const { payload, ...info } = await this.#caller.call("schedule.get", this.#named(name), given);
-    return withValue(info, "value", () => this.#values.decode(payload));
+    return readable(await withDecoded(info, "value", this.#values, payload), payload);
   }
 
   /**
@@ -225,6 +235,13 @@ export class Schedules<In, Out = In> {
   async delete(name: string, options?: WriteOptions): Promise<boolean> {
     const given = optionsOf(options, writeNames, "delete");
     return (await this.#caller.call("schedule.delete", this.#named(name), given)).deleted;
+  }
+
+  async #encode(value: In): Promise<Uint8Array> {
+    const values = this.#values;
+    if (!(values instanceof SchemaValues)) return values.encode(value);
+    const json = jsonText(value, "the value of the schedule");
+    return pooledBytes((await values.constantText(json, sharedByFirings)) ?? json);
   }
 
   #named(name: string): RequestOf<"schedule.get"> {

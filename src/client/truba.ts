@@ -50,6 +50,7 @@ import { SessionKeeper } from "./sessions/session-keeper.ts";
 import { LeaseKeepers } from "./queues/lease-keepers.ts";
 import { nameGiven, type NamesOf, optionsOf } from "./options.ts";
 import { Queue } from "./queues/queue.ts";
+import type { ParsedValue } from "./values.ts";
 import { Records } from "./records.ts";
 import { Sessions } from "./sessions/sessions.ts";
 import { type StopOptions, stopTimeoutMs } from "./stop-options.ts";
@@ -158,7 +159,7 @@ export class Truba implements AsyncDisposable {
     name: string,
     options: QueueOptions<S, R> | undefined,
   ): Queue<InOf<S>, OutOf<S>, OutOf<R>, InOf<R, unknown>>;
-  queue(name: string): Queue<RawIn, Uint8Array, Uint8Array>;
+  queue(name: string): Queue<RawIn, ParsedValue>;
   queue<In, Out>(...given: unknown[]): Queue<In, Out> {
     const defined = queueOf(given) as QueueDefinition<In, Out>;
     const keepers = this.#leaseKeepers;
@@ -184,7 +185,7 @@ export class Truba implements AsyncDisposable {
     kind: string,
     options: SessionOptions<S> | undefined,
   ): Sessions<InOf<S>, OutOf<S>>;
-  sessions(kind: string): Sessions<RawIn, Uint8Array>;
+  sessions(kind: string): Sessions<RawIn, ParsedValue>;
   sessions<In, Out>(...given: unknown[]): Sessions<In, Out> {
     const defined = sessionOf(given) as SessionDefinition<In, Out>;
     return new Sessions(defined, this.#sessionKeeper, this.#running);
@@ -244,7 +245,7 @@ export class Truba implements AsyncDisposable {
   records<S extends Schema = undefined>(options: {
     readonly schema?: S;
   }): Records<InOf<S>, OutOf<S>>;
-  records(): Records<RawIn, Uint8Array>;
+  records(): Records<RawIn, ParsedValue>;
   records(given?: object): Records<never, unknown> {
     return new Records(recordsOf(given), this.#caller);
   }

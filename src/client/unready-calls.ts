@@ -3,8 +3,8 @@
  * the call makes several requests. Later writes to the same targets wait here too.
  */
 import { TrubaError } from "../base/errors.ts";
-import type { Clock, Timer } from "../base/time/clock.ts";
-import { type LinedWrite, WriteLines } from "./write-lines.ts";
+import type { Clock } from "../base/time/clock.ts";
+import { WriteLines } from "./write-lines.ts";
 import type { Target } from "./write-targets.ts";
 
 export interface Turn {
@@ -16,8 +16,6 @@ export interface Turn {
 export class UnreadyCalls {
   readonly #lines = new WriteLines();
   readonly #parts: { readonly clock: Clock; readonly timeoutMs: number };
-  /** The calls of several requests that are running. Each request has a timeout of its own. */
-  #runningCount = 0;
 
   constructor(parts: { readonly clock: Clock; readonly timeoutMs: number }) {
     this.#parts = parts;
@@ -32,9 +30,33 @@ export class UnreadyCalls {
   }
 
   /**
+   * Limits the wait for a schema, which has no timeout of its own. Rejects with the signal's reason,
+   * or with TrubaError NOCONNECTION.
+   */
+  checked<Value>(value: Value | Promise<Value>, signal?: AbortSignal): Value | Promise<Value> {
+    if (!(value instanceof Promise)) return value;
+    const { clock, timeoutMs } = this.#parts;
+    const { promise, resolve, reject } = Promise.withResolvers<Value>();
+    const timer = clock.after(timeoutMs, () => {
+      const text = `not sent: the value's asynchronous schema has not answered within ${timeoutMs} ms`;
+      reject(new TrubaError("NOCONNECTION", text));
+    });
+    const abort = (): void => reject(signal?.reason);
+    if (signal?.aborted === true) abort();
+    signal?.addEventListener("abort", abort);
+    const end = (): void => {
+      timer.cancel();
+      signal?.removeEventListener("abort", abort);
+    };
+    value.then(resolve, reject);
+    promise.then(end, end);
+    return promise;
+  }
+
+  /**
    * Calls `send` when `ready` has resolved and the earlier calls for these targets have been sent.
    * It must make its write at once, with the options that it gets. If `isLong`, it makes several
-   * requests, and later writes wait for the last.
+   * requests, and later writes wait for the last. `ready` must settle in time: see {@link checked}.
    */
   async inTurn<Ready, Options extends Turn, T>(
     targets: readonly Target[],
@@ -44,33 +66,13 @@ export class UnreadyCalls {
     isLong?: (ready: Ready) => boolean,
   ): Promise<T> {
     const lined = this.#lines.join(targets);
-    let isRunning = false;
     try {
       const value = ready instanceof Promise ? await ready : ready;
-      if (!lined.maySend) await this.#wait(lined, options.signal);
+      if (!lined.maySend) await lined.turn(options.signal);
       const result = send(value, { ...options, hasTurn: true });
-      if (isLong?.(value) !== true) return result;
-      isRunning = true;
-      this.#runningCount++;
-      return await result;
+      return isLong?.(value) === true ? await result : result;
     } finally {
-      if (isRunning) this.#runningCount--;
       lined.leave();
     }
-  }
-
-  /** A schema has no timeout, and may even await this write. So this wait has one. */
-  #wait(lined: LinedWrite, signal: AbortSignal | undefined): Promise<void> {
-    const { clock, timeoutMs } = this.#parts;
-    let timer: Timer;
-    const overdue = new Promise<never>((_, reject) => {
-      const check = (): void => {
-        if (this.#runningCount > 0) return void (timer = clock.after(timeoutMs, check));
-        const text = `not sent: an earlier write to the same target was not ready within ${timeoutMs} ms; its asynchronous schema may be hanging`;
-        reject(new TrubaError("NOCONNECTION", text));
-      };
-      timer = clock.after(timeoutMs, check);
-    });
-    return Promise.race([lined.turn(signal), overdue]).finally(() => timer.cancel());
   }
 }

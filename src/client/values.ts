@@ -1,14 +1,15 @@
 /**
- * Users' values as bytes. With a schema a value is JSON, checked in its stored form, so no
- * unreadable value can be pushed. Readers get the schema's output, so transformations apply once.
- * Without a schema bytes pass unchanged, text becomes UTF-8, and all else JSON.
+ * Users' values as bytes, and back. A reader gets what the writer meant, or an error. Without a
+ * schema, bytes are written unchanged, text as UTF-8, and all else as JSON. Stored bytes do not say
+ * which of these they were, so only an object or array is read without being asked for.
  */
 import type { StandardSchemaV1 } from "@standard-schema/spec";
 import { TrubaError } from "../base/errors.ts";
+import type { JsonArray, JsonObject } from "../base/json.ts";
 import { isBytes } from "../base/realm.ts";
 import { warnOfSurplus } from "../base/surplus-arguments.ts";
-import { dateHint } from "./date-hint.ts";
-import { jsonText, type OnDate } from "./json-value.ts";
+import { inexactNumber, refuseInexact } from "../patch/json-text.ts";
+import { jsonText, kindOf } from "./json-value.ts";
 
 export type SchemaOrNone = StandardSchemaV1 | undefined;
 
@@ -24,9 +25,14 @@ export interface ValueCodec<In, Out = In> {
   decode(bytes: Uint8Array): Out | Promise<Out>;
   /** Checks a value that was never encoded, such as a missing result. */
   check?(value: unknown): Out | Promise<Out>;
+  /** @internal Present without a schema: `decode`, but `undefined` where that throws. */
+  maybeDecode?(bytes: Uint8Array): Out | undefined;
 }
 
-/** A stored value, read without a schema. Both methods throw TrubaError BADVALUE. */
+/** A value that is read without a schema. */
+export type ParsedValue = JsonObject | JsonArray;
+
+/** A stored value, read without a schema. `text` and `json` throw TrubaError BADVALUE. */
 export interface ReadableValue {
   /**
    * The value as UTF-8 text.
@@ -38,10 +44,15 @@ export interface ReadableValue {
    * @example const settings = (await db.records().get("settings"))?.json();
    */
   json(): unknown;
+  /**
+   * The stored bytes.
+   * @example const logo = (await db.records().get("logo"))?.bytes();
+   */
+  bytes(): Uint8Array;
 }
 
 const encoder = new TextEncoder();
-const ownBytes = (text: string): Uint8Array => encoder.encode(text);
+export const ownBytes = (text: string): Uint8Array => encoder.encode(text);
 const toText = new TextDecoder("utf-8", { fatal: true });
 const nodeBuffer = "Buffer" in globalThis ? globalThis.Buffer : undefined;
 
@@ -55,14 +66,70 @@ export function pooledCopy(bytes: Uint8Array): Uint8Array {
   return nodeBuffer?.from(bytes) ?? new Uint8Array(bytes);
 }
 
-export const rawValues: ValueCodec<unknown, Uint8Array> = {
-  encode(value, toBytes = ownBytes, isResult = false) {
-    if (typeof value === "string") return toBytes(value);
-    if (isBytes(value)) return value;
-    return toBytes(jsonText(value, "the value", isResult));
+function encodeRaw(value: unknown, toBytes = ownBytes, isResult = false): Uint8Array {
+  if (isBytes(value)) return value;
+  if (typeof value !== "string") return toBytes(jsonText(value, "the value", isResult));
+  if (isResult || value.isWellFormed()) return toBytes(value);
+  const text = "the value has half of a surrogate pair, which UTF-8 lacks; call toWellFormed()";
+  throw new TrubaError("BADVALUE", text);
+}
+
+/** `of` is what a program reads, and `remedy` the other ways to read it. */
+function withoutSchema(of: string, remedy: string): ValueCodec<unknown, ParsedValue> {
+  const decode = (bytes: Uint8Array): ParsedValue => {
+    try {
+      if (beginsAsObject(bytes)) return jsonOf(bytes, of) as ParsedValue;
+    } catch (error) {
+      // Without a cause, it is JSON with an inexact number.
+      if ((error as TrubaError).cause === undefined) throw error;
+    }
+    const what = `${of} is ${bytes.length} bytes that are not a JSON object or array`;
+    throw new TrubaError("BADVALUE", `${what}; ${remedy}`);
+  };
+  const maybeDecode = (bytes: Uint8Array): ParsedValue | undefined => {
+    try {
+      return beginsAsObject(bytes) ? decode(bytes) : undefined;
+    } catch {
+      return undefined;
+    }
+  };
+  return { encode: encodeRaw, decode, maybeDecode };
+}
+
+export const rawValues = withoutSchema(
+  "the value",
+  "read it with text(), json() or bytes(), or give its definition a schema",
+);
+export const rawRecords = withoutSchema(
+  "a record of the session",
+  "define its kind with record: text(), json() or bytes(), or another schema",
+);
+export const rawResults = withoutSchema(
+  "the result",
+  "define its queue with result: text(), json() or bytes(), or another schema",
+);
+
+/** The codec of the schema `text()`. */
+export const textValues: ValueCodec<string> = {
+  encode(value, toBytes, isResult) {
+    if (typeof value === "string") return encodeRaw(value, toBytes, isResult);
+    throw new TrubaError("BADVALUE", `the value is ${kindOf(value)}; the schema is text()`);
   },
+  decode: textOf,
+};
+
+/** The codec of the schema `bytes()`. */
+export const byteValues: ValueCodec<unknown, Uint8Array> = {
+  encode: encodeRaw,
   decode: (bytes) => bytes,
 };
+
+/** After white space and a byte-order mark. It spares text and binary values a failed parse. */
+function beginsAsObject(bytes: Uint8Array): boolean {
+  let at = bytes[0] === 0xef ? 3 : 0;
+  while ((bytes[at] ?? 0xff) <= 0x20 && at < bytes.length) at++;
+  return bytes[at] === 0x7b || bytes[at] === 0x5b;
+}
 
 export function textOf(bytes: Uint8Array): string {
   try {
@@ -73,85 +140,60 @@ export function textOf(bytes: Uint8Array): string {
   }
 }
 
+/** Throws TrubaError BADVALUE, also for a number that JavaScript cannot hold exactly. */
 export function jsonOf(bytes: Uint8Array, of = "the value"): unknown {
+  let text: string;
+  let value: unknown;
   try {
-    return JSON.parse(toText.decode(bytes));
-  } catch (error) {
-    const text = `${of} is ${bytes.length} bytes that are not JSON`;
-    throw new TrubaError("BADVALUE", text, { cause: error });
+    value = JSON.parse((text = toText.decode(bytes)));
+  } catch (cause) {
+    throw new TrubaError("BADVALUE", `${of} is ${bytes.length} bytes that are not JSON`, { cause });
+  }
+  refuseInexact(text, of, true);
+  return value;
+}
+
+/** For what the library writes as JSON, and other clients as any text. It rounds no number. */
+export function jsonOrText(text: string): unknown {
+  try {
+    const value: unknown = JSON.parse(text);
+    return inexactNumber(text, true) === undefined ? value : text;
+  } catch {
+    return text;
   }
 }
 
-/** Adds `text` and `json`. They are not enumerable, so the object still compares as plain data. */
+/** Adds the methods. They are not enumerable, so the object still compares as plain data. */
 export function readable<Facts extends object>(
   facts: Facts,
   bytes: Uint8Array,
 ): Facts & ReadableValue {
-  Object.defineProperty(facts, "text", {
+  const method = (name: string, read: (bytes: Uint8Array) => unknown): PropertyDescriptor => ({
     value(...surplus: unknown[]) {
-      warnOfSurplus("text", surplus);
-      return textOf(bytes);
+      warnOfSurplus(name, surplus);
+      return read(bytes);
     },
   });
-  Object.defineProperty(facts, "json", {
-    value(...surplus: unknown[]) {
-      warnOfSurplus("json", surplus);
-      return jsonOf(bytes);
-    },
-  });
-  return facts as Facts & ReadableValue;
+  return Object.defineProperties(facts, {
+    text: method("text", textOf),
+    json: method("json", jsonOf),
+    bytes: method("bytes", () => bytes),
+  }) as Facts & ReadableValue;
 }
 
-/** The check of `json()`. It needs no parsed copy of a value that is being written. */
-export function acceptAll<T>(value: unknown): StandardSchemaV1.Result<T> {
-  return { value: value as T };
-}
-
-/** JSON checked by a schema (https://standardschema.dev); `name` appears in error messages. */
-export class SchemaValues<In, Out> implements ValueCodec<In, Out> {
-  readonly #schema: StandardSchemaV1<In, Out>;
-  readonly #name: string;
-  readonly #onDate: OnDate | undefined;
-
-  constructor(schema: StandardSchemaV1<In, Out>, name: string) {
-    this.#schema = schema;
-    this.#name = name;
-    this.#onDate = schema["~standard"].validate === acceptAll ? dateHint(name) : undefined;
-  }
-
-  /** As {@link jsonText}. The types of results allow a Date for a string, so they get no hint. */
-  textOf(value: unknown, of: string, isResult: boolean): string {
-    return jsonText(value, of, isResult, isResult ? undefined : this.#onDate);
-  }
-
-  encode(value: In, toBytes = ownBytes, isResult = false): Uint8Array | Promise<Uint8Array> {
-    const text = this.textOf(value, `the value of ${this.#name}`, isResult);
-    if (this.#schema["~standard"].validate === acceptAll) return toBytes(text);
-    const checked = this.check(JSON.parse(text));
-    if (checked instanceof Promise) return checked.then(() => toBytes(text));
-    return toBytes(text);
-  }
-
-  decode(bytes: Uint8Array): Out | Promise<Out> {
-    return this.check(jsonOf(bytes, `the value of ${this.#name}`));
-  }
-
-  /** The schema's output for a value. */
-  check(value: unknown): Out | Promise<Out> {
-    const result = this.#schema["~standard"].validate(value);
-    if (result instanceof Promise) return result.then((settled) => this.#valueOf(settled));
-    return this.#valueOf(result);
-  }
-
-  #valueOf(result: StandardSchemaV1.Result<Out>): Out {
-    if (result.issues === undefined) return result.value;
-    const problems = result.issues.map((issue) => `${pathText(issue.path)}: ${issue.message}`);
-    throw new TrubaError(
-      "BADVALUE",
-      `the value does not fit the schema of ${this.#name}: ${problems.join("; ")}`,
-      { cause: result.issues },
-    );
-  }
+/** Adds the decoded bytes as `name`. A decoding error is thrown only when that field is read. */
+export function withDecoded<Facts extends object, Name extends string, Value>(
+  facts: Facts,
+  name: Name,
+  values: ValueCodec<never, Value>,
+  bytes: Uint8Array,
+): (Facts & { readonly [N in Name]: Value }) | Promise<Facts & { readonly [N in Name]: Value }> {
+  const decode = (): Value | Promise<Value> => values.decode(bytes);
+  if (values.maybeDecode === undefined) return withValue(facts, name, decode);
+  // Text and bytes are ordinary values here, which must not cost an error each.
+  const value = values.maybeDecode(bytes);
+  const field = value === undefined ? { get: decode } : { value, enumerable: true, writable: true };
+  return Object.defineProperty({ ...facts }, name, field) as Facts & Record<Name, Value>;
 }
 
 /** Adds the decoded value as `name`. A decoding error is thrown only when that field is read. */
@@ -223,15 +265,4 @@ export function withField<Facts extends object, Name extends string, Value>(
 export function unreadable(facts: object, damage: string, names: readonly string[]): object {
   const get = throws(new TrubaError("DATADAMAGED", damage));
   return Object.defineProperties(facts, Object.fromEntries(names.map((name) => [name, { get }])));
-}
-
-/** Formats a path as `items[2].name`, or `value` for the root. */
-function pathText(path: StandardSchemaV1.Issue["path"]): string {
-  let text = "";
-  for (const segment of path ?? []) {
-    const key = typeof segment === "object" ? segment.key : segment;
-    if (typeof key === "number") text += `[${key}]`;
-    else text += text === "" ? String(key) : `.${String(key)}`;
-  }
-  return text === "" ? "value" : text;
 }

@@ -5,7 +5,7 @@ import { bareText } from "../base/files/user-text.ts";
 import { limits } from "../base/limits.ts";
 import { shown } from "../base/shown-value.ts";
 import type { Json } from "../base/json.ts";
-import { inexactNumber, parseJson, repeatedName } from "../patch/json-text.ts";
+import { parseJson, refuseInexact, repeatedName } from "../patch/json-text.ts";
 import type { Document } from "./document.ts";
 import { defaultDocument } from "./document-name.ts";
 import type { Version } from "./document-progress.ts";
@@ -83,15 +83,6 @@ export function checkedJson(text: string, what: string): Json {
   const repeated = repeatedName(text);
   if (repeated === undefined) return value;
   throw new TrubaError("BADJSON", `${what} has the name ${shown(repeated)} twice in one object`);
-}
-
-function refuseInexact(text: string, what: string): void {
-  const inexact = inexactNumber(text);
-  if (inexact === undefined) return;
-  throw new TrubaError(
-    "BADVALUE",
-    `${what} has the number ${inexact}, which would become ${Number(inexact)}; send it as a string`,
-  );
 }
 
 function isJson(text: string): boolean {

@@ -116,6 +116,9 @@ const ruleLevels = {
   exhaustedTurns: 5,
   /** A failed child cannot be retried alone while its parent has gone back past its start. */
   replaceableChildren: 5,
+
+  /** If a run has no space for the result of a task, it still learns that the task is done. */
+  oversizedSuccess: 6,
 } as const;
 
 export type Rule = keyof typeof ruleLevels;

@@ -7,6 +7,7 @@
  */
 import { must } from "../base/assert.ts";
 import { maxLevel } from "../base/feature-level.ts";
+import { hasChecksum } from "../machines/once/request-id.ts";
 import { limits } from "../base/limits.ts";
 import type { SharedLog } from "../log/shared-log.ts";
 import { type Growth, growthRanks } from "../machines/growth.ts";
@@ -151,9 +152,10 @@ export class Admission implements LocalLimits {
     const refusal = this.whyRejected();
     if (refusal !== undefined) return refusal;
     const { idRoom } = this.#parts;
-    if (requestId !== undefined && idRoom.isFull(requestId) && !this.#stack.once.knows(requestId))
-      return idRoom.refusal();
-    return undefined;
+    if (requestId === undefined) return undefined;
+    if (idRoom.isFull(requestId) && !this.#stack.once.knows(requestId)) return idRoom.refusal();
+    const isUpgrading = this.#stack.level.current < maxLevel;
+    return isUpgrading && hasChecksum(requestId) ? this.#whyUnsupported(maxLevel) : undefined;
   }
 
   /** Like {@link admit}, but also checks what the operation needs: its level and disk space. */

@@ -66,18 +66,36 @@ export function repeatedName(text: string): string | undefined {
 /**
  * The first number that does not survive a round trip through an IEEE 754 double (RFC 8259 §6), or
  * `undefined`. `0.1` and `1.0` survive; `12345678901234567890` and `1e400` do not. The text must be
- * JSON.
+ * JSON. A long form is a fraction as C prints a double, such as `0.10000000000000001` for 0.1.
  */
-export function inexactNumber(text: string): string | undefined {
+export function inexactNumber(text: string, acceptsLongForms = false): string | undefined {
+  if (!mayBeInexact.test(text)) return undefined;
   // Strings are matched as whole tokens, so digits inside them are not mistaken for numbers.
   for (const [token] of text.matchAll(/"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/gs)) {
     if (token.startsWith('"') || (token.length <= exactDigits && /^-?\d+(?:\.\d+)?$/.test(token)))
       continue;
     const number = Number(token);
-    if (!Number.isFinite(number) || !isSameDecimal(token, String(number))) return token;
+    if (!Number.isFinite(number)) return token;
+    const shortest = String(number);
+    if (token === shortest || isSameDecimal(token, shortest)) continue;
+    const mayBeLong = acceptsLongForms && /[.eE]/.test(token);
+    if (!mayBeLong || !isSameDecimal(token, number.toPrecision(exactDigits + 2))) return token;
   }
   return undefined;
 }
+
+/** Throws TrubaError BADVALUE, citing `what`, if the text has an {@link inexactNumber}. */
+export function refuseInexact(text: string, what: string, acceptsLongForms = false): void {
+  const inexact = inexactNumber(text, acceptsLongForms);
+  if (inexact === undefined) return;
+  throw new TrubaError(
+    "BADVALUE",
+    `${what} has the number ${inexact}, which would become ${Number(inexact)}; send it as a string`,
+  );
+}
+
+/** Only a number with more than 15 digits, or an exponent of three, can be inexact. */
+const mayBeInexact = /(?:^|[:,[])\s*-?(?:[\d.]{16}|[\d.]+[eE][+-]?\d{3})/;
 
 /** A plain decimal of up to this length always round-trips, because a double holds 15 digits. */
 const exactDigits = 15;

@@ -6,9 +6,21 @@ export function canonicalRequestId(id: string): string {
   return isUuid(bare) ? bare.toLowerCase() : bare;
 }
 
+/** The length of `=CHECKSUM `, which may precede the id of a write to the log. */
+export const checksumPrefixBytes = 10;
+
+/** Makes the node compare the repeats of a write by this unsigned 32-bit number. */
+export function withChecksum(id: string, checksum: number): string {
+  return `=${checksum.toString(16).padStart(8, "0")} ${id}`;
+}
+
+export function withoutChecksum(id: string): string {
+  return id.replace(/^=[\da-f]{8} /, "");
+}
+
 /** The id that all attempts of a write share: the program's own, or else the library's. */
 export function withoutOrder(id: string): string {
-  const [library = id, , given] = id.split(" ");
+  const [library = id, , given] = withoutChecksum(id).split(" ");
   return given ?? library;
 }
 

@@ -184,7 +184,7 @@ export type CallEvent = CallFacts &
         readonly question?: string;
         /** For an answer: the message of the error that its caller has got instead. */
         readonly rejected?: string;
-        /** For a task without a result schema: how `value` holds the bytes of its result. */
+        /** For a task whose result is read as text or bytes: how `value` holds the bytes of its result. */
         readonly encoding?: "utf8" | "base64";
         readonly value?: unknown;
         readonly change?: SchemaChange;

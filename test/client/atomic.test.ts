@@ -62,7 +62,7 @@ for (const way of ways) {
     test("records without a schema store bytes under any key, and can expire", async () => {
       const raw = here.db.records();
       await raw.set("Ёж/7", Uint8Array.of(0, 200, 13, 10), { expiry: "1m" });
-      assert.deepEqual([...((await raw.get("Ёж/7"))?.value ?? [])], [0, 200, 13, 10]);
+      assert.deepEqual([...((await raw.get("Ёж/7"))?.bytes() ?? [])], [0, 200, 13, 10]);
       assert.equal(await raw.delete("Ёж/7"), true);
       await raw.set("Ёж/7", "x", { expiry: "20ms" });
       await until(async () => (await raw.get("Ёж/7")) === undefined, "it has expired");

@@ -64,8 +64,8 @@ async function machine(way: Way) {
   };
 }
 
-function textOf(task: Task<Uint8Array> | undefined): string {
-  return Buffer.from(task?.value ?? []).toString();
+function textOf(task: Task<unknown> | undefined): string {
+  return task?.text() ?? "";
 }
 
 const isLost = (error: unknown) => error instanceof TrubaError && error.code === "LEASELOST";

@@ -5,7 +5,7 @@ import type { TrubaError } from "../../src/base/errors.ts";
 import { MemoryFileSystem } from "../../src/base/files/memory-file-system.ts";
 import { limits } from "../../src/base/limits.ts";
 import { isNodeFull } from "../../src/client/caller.ts";
-import { json, queue, session } from "../../src/client/definitions.ts";
+import { json, queue, session, text } from "../../src/client/definitions.ts";
 import type { Task } from "../../src/client/queues/task.ts";
 import { connect as connectHttp } from "../../src/client/http/connect-http.ts";
 import { connect } from "../../src/embedded/connect.ts";
@@ -207,7 +207,7 @@ suite("finished work on a full disk", () => {
   test("a full disk neither kills a session nor repeats its step", async (t) => {
     await using world = await start(t);
     const { db, codes, onError } = world;
-    const orders = db.sessions(session("orders", { repeats: 1 }));
+    const orders = db.sessions(session("orders", { repeats: 1, record: text() }));
     await orders.create();
     const ids: string[] = [];
     for (const way of ["append", "sleep", "own", "grouped"]) ids.push(await orders.start(way));

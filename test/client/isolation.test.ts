@@ -5,7 +5,7 @@ import { silentLogger } from "../../src/base/logger.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { delay } from "../../src/base/time/clock.ts";
 import { Truba } from "../../src/client/truba.ts";
-import { queue, session } from "../../src/index.ts";
+import { queue, session, text as asText } from "../../src/index.ts";
 import type { Owner } from "../../src/machines/owner.ts";
 import { LocalChannel } from "../../src/node/local-channel.ts";
 import { keepAlive } from "../support/node-builder.ts";
@@ -96,8 +96,8 @@ async function farm(t: TestContext, settings: { maxDeliveries: number } = oneLos
 function allWorkers(concurrency: number): Program {
   return (db, work) => {
     for (const name of "ab") db.queue(name).work({ concurrency }, (task) => work(task.text()));
-    db.sessions("order").handle({ concurrency }, async (order) => {
-      await work(Buffer.from(order.records[0] ?? []).toString());
+    db.sessions("order", { record: asText() }).handle({ concurrency }, async (order) => {
+      await work(order.records[0] ?? "");
       await order.delete();
     });
   };

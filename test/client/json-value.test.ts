@@ -2,10 +2,11 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import * as fc from "fast-check";
-import { queue, records, session } from "../../src/client/definitions.ts";
+import { json, queue, records, session } from "../../src/client/definitions.ts";
 import { jsonText } from "../../src/client/json-value.ts";
 import { open } from "../../src/embedded/open.ts";
 import { refusal } from "../support/checks.ts";
+import { world } from "./ways.ts";
 
 const anything = {
   "~standard": { version: 1 as const, vendor: "own", validate: (value: unknown) => ({ value }) },
@@ -17,6 +18,7 @@ const changed: readonly (readonly [unknown, RegExp])[] = [
   [new Map([["a", 1]]), /Map/],
   [new Set([1]), /Set/],
   [new Uint8Array(2), /Uint8Array/],
+  [Buffer.of(1), /Buffer.*base64/],
   [/a/, /RegExp/],
   [new TypeError("no"), /TypeError/],
   [Promise.resolve(1), /Promise/],
@@ -49,7 +51,7 @@ suite("values as JSON", () => {
 
   test("other values, including dates and omitted members, encode as with JSON.stringify", async () => {
     const moment = new Date(0);
-    const given = { moment, left: undefined, out: () => 1, kept: null, nested: [{ a: -0 }] };
+    const given = { moment, left: undefined, kept: null, nested: [{ a: -0 }] };
     assert.equal(jsonText(given, "it"), JSON.stringify(given));
     await fc.assert(
       fc.property(fc.jsonValue(), (value) => jsonText(value, "it") === JSON.stringify(value)),
@@ -62,11 +64,56 @@ suite("values as JSON", () => {
       items = [1];
       next(): void {}
     }
-    const given = [new Page(), Object.create(null), new URL("http://a/"), Buffer.of(1)];
-    assert.equal(
-      jsonText(given, "it"),
-      '[{"items":[1]},{},"http://a/",{"type":"Buffer","data":[1]}]',
-    );
+    const given = [new Page(), Object.create(null), new URL("http://a/")];
+    assert.equal(jsonText(given, "it"), '[{"items":[1]},{},"http://a/"]');
+  });
+
+  test("members that JSON would leave out are rejected, but for the methods of a result", () => {
+    class Money {
+      readonly #cents = 5;
+      get cents() {
+        return this.#cents;
+      }
+    }
+    const price = new (class extends Money {})();
+    for (const isResult of [false, true])
+      assert.throws(() => jsonText({ price }, "it", isResult), /\/price\/cents of it is a getter/);
+    const rows = Object.assign([1], { total: 9 });
+    assert.throws(() => jsonText({ rows }, "it"), /\/rows\/total of it is a member of an array/);
+    assert.throws(() => jsonText({ done() {} }, "it"), /\/done of it is function/);
+    assert.equal(jsonText({ rows, done() {} }, "it", true), '{"rows":[1]}');
+  });
+
+  test("a number that JavaScript cannot hold is an error where it is read", async () => {
+    await using here = await world("over HTTP");
+    const { db } = here;
+    const exact = [
+      "9007199254740991",
+      "1.10",
+      "0.10000000000000001",
+      "1e21",
+      '"12345678901234567890"',
+    ];
+    for (const number of [
+      ...exact,
+      "9007199254740993",
+      "-1e400",
+      "1e-400",
+      "0.1234567890123456789",
+    ]) {
+      const given = `{"id": ${number}}`;
+      await db.records().set("key", given);
+      const reads = [
+        async () => (await db.records().get("key"))?.value,
+        async () => (await db.records().get("key"))?.json(),
+        async () => (await db.records({ schema: json() }).get("key"))?.value,
+        async () => (await db.records({ schema: anything }).get("key"))?.value,
+      ];
+      for (const read of reads)
+        if (exact.includes(number)) assert.deepEqual(await read(), JSON.parse(given));
+        else assert.match((await refusal(read())).message, /has the number .* send it as a string/);
+      assert.equal((await db.records().get("key"))?.text(), given);
+    }
   });
 
   test("every write method rejects NaN instead of storing null", async () => {

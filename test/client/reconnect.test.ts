@@ -7,7 +7,6 @@ import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import type { TrubaError } from "../../src/base/errors.ts";
 import { chance, randomBelow } from "../../src/base/random.ts";
-import type { Task } from "../../src/client/queues/task.ts";
 import { kindDefaults } from "../../src/machines/sessions/kinds.ts";
 import { assertAscending, Gate, refusal } from "../support/checks.ts";
 import { simulatedPair } from "./simulated-pair.ts";
@@ -71,7 +70,7 @@ suite("the client over RESP, when connections break", () => {
     const { clock, db, cut } = pair;
     const jobs = await pair.jobs();
     await clock.drive(jobs.push("x"));
-    const popped: Task<Uint8Array> = must(await clock.drive(jobs.pop()));
+    const popped = must(await clock.drive(jobs.pop()));
     const own = await clock.drive(db.sessions("checkout").new("a"));
     const detached = await clock.drive(db.sessions("checkout").new("b", { detached: true }));
     assert.deepEqual([popped.signal.aborted, own.signal.aborted], [false, false]);
@@ -143,7 +142,7 @@ suite("the client over RESP, when connections break", () => {
     network.healAll();
     await clock.advanceSettled(5_000);
     assert.deepEqual(
-      (await clock.drive(jobs.peek())).map(({ value }) => Buffer.from(value).toString()),
+      (await clock.drive(jobs.peek())).map((task) => task.text()),
       ["sent"],
     );
   });

@@ -8,7 +8,6 @@ import { connect } from "../../src/index.ts";
 import { TestNode } from "./test-node.ts";
 import { open } from "../support/engine.ts";
 import { TestServer } from "../server/test-server.ts";
-import { textOf } from "../support/checks.ts";
 import { LossyProxy } from "./lossy-proxy.ts";
 import { Place } from "./place.ts";
 
@@ -39,7 +38,7 @@ suite("records in the library", () => {
     for (const data of [place.data, place.killed()]) {
       await using db = await open(data);
       const found = await db.records().get(key);
-      assert.equal(found && textOf(found.value), comb);
+      assert.equal(found?.text(), comb);
       assert.equal(await db.records().get(other), undefined);
     }
   });
@@ -49,7 +48,7 @@ suite("records in the library", () => {
     for (let i = 0; i < 50; i++) {
       await db.records().set(key, String(i));
       const found = await db.records().get(key);
-      assert.equal(found && textOf(found.value), String(i));
+      assert.equal(found?.text(), String(i));
     }
   });
 });

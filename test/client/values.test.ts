@@ -6,6 +6,7 @@ import * as v from "valibot";
 import { z } from "zod";
 import { TrubaError } from "../../src/base/errors.ts";
 import {
+  json,
   queue,
   type QueueDefinition,
   records,
@@ -14,6 +15,7 @@ import {
 } from "../../src/client/definitions.ts";
 import type { QueueOptions } from "../../src/client/queues/queue-settings.ts";
 import { type Duration, durationMs } from "../../src/client/duration.ts";
+import type { ParsedValue } from "../../src/client/values.ts";
 import { slotOf } from "../../src/slots/slots.ts";
 
 function isBadValue(error: unknown): boolean {
@@ -123,7 +125,10 @@ suite("definitions", () => {
     const ofArktype = queue("q", { schema: type("string.numeric.parse") });
     const arktypeTypes: Same<TypesOf<typeof ofArktype>, [string, number]> = true;
     const raw = queue("q");
-    const rawTypes: Same<TypesOf<typeof raw>, [RawIn, Uint8Array]> = true;
+    const rawTypes: Same<TypesOf<typeof raw>, [RawIn, ParsedValue]> = true;
+    const dated = queue("q", { schema: json<{ at: Date; all?: Date[] }>() });
+    const datedTypes: Same<TypesOf<typeof dated>[1], { at: string; all?: string[] }> = true;
+    assert.ok(datedTypes);
     assert.deepEqual([zodTypes, valibotTypes, arktypeTypes, rawTypes], [true, true, true, true]);
   });
 

@@ -178,20 +178,24 @@ suite("P11: a line of writes", () => {
     assert.deepEqual(await Promise.all(calls), ["UNKNOWNOUTCOME", "NOCONNECTION", "ok"]);
   });
 
-  test("rejects a write at its timeout if the schema of an earlier call hangs", async () => {
-    const { db, clock, set, take } = scripted();
-    const never = new Promise<never>(() => {});
-    const validate = () => never;
-    const hanging = { "~standard": { version: 1 as const, vendor: "test", validate } };
-    void db.records({ schema: hanging }).set("key", 1);
-    let code: unknown;
-    void set("b").then((ended) => (code = ended));
-    await clock.advance(9_000);
-    assert.equal(code, undefined);
-    await clock.advance(1_100);
-    assert.equal(code, "NOCONNECTION");
-    take();
-  });
+  for (const end of ["signal", "timeout"])
+    test(`a write whose schema hangs gives up its place at its ${end}`, async () => {
+      const { db, clock, set, take } = scripted();
+      const never = new Promise<never>(() => {});
+      const validate = () => never;
+      const hanging = { "~standard": { version: 1 as const, vendor: "test", validate } };
+      const abort = new AbortController();
+      const hung = db.records({ schema: hanging }).set("key", 1, { signal: abort.signal });
+      const calls = [hung.catch((error: Error) => error.message), set("b")];
+      await clock.advance(9_000);
+      take();
+      if (end === "signal") abort.abort(new Error("given up"));
+      await clock.advance(end === "signal" ? 0 : 1_100);
+      await take("b")[0].succeed();
+      const [why, later] = await Promise.all(calls);
+      assert.match(String(why), end === "signal" ? /given up/ : /schema has not answered within/);
+      assert.equal(later, "ok");
+    });
 
   test("waits for a call of several requests for as long as that takes", async () => {
     const { db, clock, take } = scripted();

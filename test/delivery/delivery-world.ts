@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import * as http from "node:http";
 import * as https from "node:https";
 import { text } from "node:stream/consumers";
+import { bytes as asBytes } from "../../src/client/definitions.ts";
 import { must } from "../../src/base/assert.ts";
 import { silentLogger } from "../../src/base/logger.ts";
 import { SystemClock } from "../../src/base/time/system-clock.ts";
@@ -75,7 +76,7 @@ export async function deliveryWorld({ kind, queue, files = {}, tls, gateway }: W
   deliveries.run();
   const channel = new LocalChannel(node, world.clock, () => tested.stop());
   const db = new Truba(channel, world);
-  const jobs = db.sessions("job");
+  const jobs = db.sessions("job", { record: asBytes() });
   return {
     host: tested.host,
     db,

@@ -180,7 +180,7 @@ for (const [kind, host] of [
           await outcome(site.post("record.set", { key: "large", value: value.toString("base64") })),
           200,
         );
-        assert.ok(value.equals(must(await db.records().get("large")).value));
+        assert.ok(value.equals(must(await db.records().get("large")).bytes()));
         assert.equal(
           await outcome(site.post("record.set", { key: "large", text: "x".repeat(5e6) })),
           "TOOLARGE",

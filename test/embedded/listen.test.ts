@@ -8,7 +8,7 @@ import { connect } from "../../src/embedded/connect.ts";
 import type { ListenOptions } from "../../src/embedded/embedded-truba.ts";
 import { open } from "../../src/embedded/open.ts";
 import type { NodeStatus } from "../../src/protocol/node-status.ts";
-import { refusal, textOf } from "../support/checks.ts";
+import { refusal } from "../support/checks.ts";
 import { noTasks } from "../client/ways.ts";
 import { freePort, TemporaryDirectory, listenLocally } from "../support/resources.ts";
 
@@ -26,12 +26,12 @@ suite("listen", () => {
     await using far = await connect(listening.clientAddress ?? "");
     await using web = await connectHttp(listening.url);
     const task = await far.queue("default").pop();
-    assert.equal(textOf(task?.value), "over HTTP");
+    assert.equal(task?.text(), "over HTTP");
     // An in-process push wakes a remote pop, and still gets its own response.
     const waiting = web.queue("default").pop({ wait: "20s" });
     await db.queue("default").push("from inside");
     const second = await waiting;
-    assert.equal(textOf(second?.value), "from inside");
+    assert.equal(second?.text(), "from inside");
     await Promise.all([task?.ack(), second?.ack()]);
     assert.deepEqual(await db.queue("default").count(), noTasks);
     const page = await fetch(listening.url, { headers: { accept: "text/html" } });
@@ -66,7 +66,7 @@ suite("listen", () => {
     await db.queue("default").push("still open");
     const again = await db.listen({ port: first.port, clientPort: 0 });
     await using far = await connect(again.clientAddress ?? "");
-    assert.equal(textOf((await far.queue("default").pop())?.value), "still open");
+    assert.equal((await far.queue("default").pop())?.text(), "still open");
     await db.close();
     await assert.rejects(fetch(again.url));
     await assert.rejects(db.listen({ port: 0 }), { code: "CLOSED" });

@@ -63,7 +63,9 @@ test("P10: a database with pieces and kept entries opens whole", { skip: noPostg
   await using it = await instance({ url: server.url, schema: "stored" });
   const records = await Promise.all([6, 7, 8].map((number) => it.db.records().get(`${number}`)));
   assert.deepEqual(
-    [...(await it.db.queue("q").peek()), ...records].map((item) => Buffer.from(item?.value ?? [])),
+    [...(await it.db.queue("q").peek()), ...records].map((item) =>
+      Buffer.from(item?.bytes() ?? []),
+    ),
     [2, 6, 7, 8].map((number) => valueOf(number)),
   );
   assert.ok(await auditValues(it.node));

@@ -22,6 +22,7 @@ const all: readonly Reach[] = [
 const allowed: Readonly<Record<string, readonly Reach[]>> = {
   "src/base/time/system-clock.ts": ["time", "timers", "process"],
   "src/base/time/microtasks.ts": ["process"],
+  "src/base/time/next-millisecond.ts": ["time"],
   "src/base/async-context.ts": ["process"],
   "src/base/process-exit.ts": ["process"],
   "src/base/process-label.ts": ["process"],

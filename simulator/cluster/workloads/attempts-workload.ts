@@ -7,6 +7,7 @@
  *   A2  poison work ends dead, with a reason
  *   A3  good work keeps making progress
  */
+import { text as asText } from "../../../src/client/definitions.ts";
 import { must } from "../../../src/base/assert.ts";
 import { delay } from "../../../src/base/time/clock.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
@@ -181,7 +182,7 @@ export class AttemptsWorkload {
     const db = new Truba(channel(), world);
     const work = async (): Promise<void> => {
       deliveries.run();
-      db.sessions("worked").handle(options, async ({ records }) => {
+      db.sessions("worked", { record: asText() }).handle(options, async ({ records }) => {
         await this.#handler.work(clock, records.join());
         return { delete: true };
       });

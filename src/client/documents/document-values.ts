@@ -4,12 +4,12 @@ import type { Json } from "../../base/json.ts";
 import type { Caller } from "../caller.ts";
 import type { Running } from "../feed-reader.ts";
 import { jsonText } from "../json-value.ts";
-import { SchemaValues, whenReady } from "../values.ts";
+import { SchemaValues } from "../schema-values.ts";
 
 /** Converts a document's values according to its schema. */
 export interface DocumentValues<In, Out> {
   /** Serializes a value as JSON. Throws, or rejects with, TrubaError BADVALUE. */
-  textOf(value: In): string | Promise<string>;
+  textOf(value: In, hasRequestId: boolean): string | Promise<string>;
   /** Validates a stored value. Throws, or rejects with, TrubaError BADVALUE. */
   check(value: Json): Out | Promise<Out>;
 }
@@ -26,9 +26,14 @@ export function schemaValues<In, Out>(
   name: string,
 ): DocumentValues<In, Out> {
   const values = new SchemaValues(schema, `document "${name}"`);
-  const toText = new TextDecoder();
   return {
-    textOf: (value) => whenReady(values.encode(value), (bytes) => toText.decode(bytes)),
+    textOf(value, hasRequestId) {
+      const json = jsonText(value, `document "${name}"`);
+      if (!hasRequestId) return values.stableText(json);
+      const why =
+        "anew for each repeat of a put, which its requestId would take for another change";
+      return values.constantText(json, why).then((text) => text ?? json);
+    },
     check: (value) => values.check(value),
   };
 }

@@ -173,7 +173,8 @@ export class SharedDocument<In, Out = In> {
     const given = optionsOf(options, changeNames, "put");
     const { caller, values } = this.#parts;
     const fields = { document: this.name, ...conditions(given) };
-    const request = whenReady(values.textOf(value), (text) => ({ ...fields, value: text }));
+    const encoded = values.textOf(value, given.requestId !== undefined);
+    const request = whenReady(encoded, (text) => ({ ...fields, value: text }));
     return this.#until(await caller.callWhenReady("doc.put", fields, request, given), given);
   }
 

@@ -14,19 +14,15 @@ import { reasonOf, unsettledTask, unstoredResult } from "../../protocol/reason.t
 import type { DeliveredTask, RequestOf } from "../../protocol/verbs/requests.ts";
 import { type Caller, isDiskFull, isNodeFull, isUnstorable } from "../caller.ts";
 import type { Loss, SendReclaim } from "../../protocol/channel.ts";
-import { SchemaWatch } from "../definition-hints.ts";
 import { Reclaims } from "../reclaims.ts";
 import { HeldTask, leaseLost, leaseOf, type SettledFate, type TaskHolder } from "./held-task.ts";
 import { LeaseRenewal } from "./lease-renewal.ts";
 import { type NackFields, SettlementBatches } from "./settlement-batches.ts";
-import { FieldWatch } from "./schema-hints.ts";
 import { TaskEnds } from "./task-ends.ts";
 
 export class LeaseKeeper {
   readonly queue: string;
   readonly ends: TaskEnds;
-  readonly fieldWatch: FieldWatch;
-  readonly schemaWatch: SchemaWatch;
   readonly caller: Caller;
   /** Called when a workflow run stops a held task, perhaps more than once. */
   onStop = (held: HeldTask): unknown =>
@@ -47,8 +43,6 @@ export class LeaseKeeper {
     this.caller = caller;
     this.queue = queue;
     this.#reclaims = new Reclaims(caller);
-    this.fieldWatch = new FieldWatch(caller.logger, queue);
-    this.schemaWatch = new SchemaWatch(caller, `queue "${queue}"`);
     this.ends = new TaskEnds(caller, queue);
     this.#batches = new SettlementBatches(caller, queue, {
       lost: (held, error) => this.lose(held, error),

@@ -27,7 +27,7 @@ export function pushInParts(
     return pushParts(caller, { queue, parts }, options);
   return caller.unready.inTurn(
     [slotOfName(queue)],
-    parts,
+    caller.unready.checked(parts, options.signal),
     options,
     (ready, turn) => pushParts(caller, { queue, parts: ready }, turn),
     isLong,

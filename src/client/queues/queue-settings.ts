@@ -25,10 +25,10 @@ export interface QueueOptions<
   S extends SchemaOrNone = undefined,
   R extends SchemaOrNone = undefined,
 > {
-  /** The schema of tasks. Default: bytes. */
+  /** The schema of tasks. Default: objects and arrays, unchecked. */
   readonly schema?: S;
   /**
-   * The schema of results. If it is set, workers store what their handlers return. Default: bytes.
+   * The schema of results. If it is set, workers store what their handlers return. Default: none.
    */
   readonly result?: R;
   /**

@@ -172,7 +172,7 @@ export class Queue<In, Out = In, Result = unknown, ResultInput = unknown> {
     });
     if (tx === undefined)
       return await this.#caller.callWhenReady("queue.push", this.#named, request, given);
-    const asked = { verb: "queue.push", request: await request } as const;
+    const asked = { verb: "queue.push", request: await this.#checked(request, given) } as const;
     return await this.#caller.insert(tx, asked, this.#definition.settings);
   }
 
@@ -215,7 +215,10 @@ export class Queue<In, Out = In, Result = unknown, ResultInput = unknown> {
       pushFields({ queue: this.name, payloads }, given),
     );
     if (tx !== undefined) {
-      const asked = { verb: "queue.pushmany", request: await request } as const;
+      const asked = {
+        verb: "queue.pushmany",
+        request: await this.#checked(request, given),
+      } as const;
       const receipt = await this.#caller.insert(tx, asked, this.#definition.settings);
       return encoded.map(() => receipt);
     }
@@ -255,7 +258,11 @@ export class Queue<In, Out = In, Result = unknown, ResultInput = unknown> {
     const requests = whenAllReady(itemRequests(this.#definition, items));
     if (items.length === 0) return [];
     if (tx !== undefined)
-      return this.#caller.insertEach(tx, await requests, this.#definition.settings);
+      return this.#caller.insertEach(
+        tx,
+        await this.#checked(requests, given),
+        this.#definition.settings,
+      );
     return pushInParts(this.#caller, { queue: this.name, requests }, given);
   }
 
@@ -532,6 +539,10 @@ export class Queue<In, Out = In, Result = unknown, ResultInput = unknown> {
   async retry(options?: WriteOptions): Promise<number> {
     const limited = optionsOf(options, writeNames, "retry");
     return (await this.#caller.call("queue.retry", { queue: this.name }, limited)).count;
+  }
+
+  #checked<Value>(value: Value | Promise<Value>, { signal }: CallLimits): Value | Promise<Value> {
+    return this.#caller.unready.checked(value, signal);
   }
 
   get #parts(): ConsumerParts<Out> {

@@ -8,8 +8,15 @@ import type {
 } from "../../protocol/results/queue-results.ts";
 import type { ResponseOf } from "../../protocol/verbs/requests.ts";
 import type { QueueDefinition } from "../definitions.ts";
-import { type ReadableValue, readable, unreadable, type ValueCodec, withValue } from "../values.ts";
-import { missingResult, resultAdvice } from "./schema-hints.ts";
+import {
+  jsonOrText,
+  rawResults,
+  type ReadableValue,
+  readable,
+  unreadable,
+  type ValueCodec,
+  withDecoded,
+} from "../values.ts";
 
 /** A task as returned by `peek`, without a lease. */
 export interface SeenTask<Out> extends FoundTask<Out, never> {
@@ -53,27 +60,17 @@ export async function decoded<Seen>(
   { payload, result, progress, ...rest }: Encoded & { readonly damaged?: string },
   { values, results }: Codecs,
 ): Promise<Seen> {
-  const facts = progress === undefined ? rest : { ...rest, progress: progressOf(progress) };
+  const facts = progress === undefined ? rest : { ...rest, progress: jsonOrText(progress) };
   if (rest.damaged !== undefined)
-    return unreadable(facts, rest.damaged, ["value", "result", "text", "json"]) as Seen;
+    return unreadable(facts, rest.damaged, ["value", "result", "text", "json", "bytes"]) as Seen;
   const seen =
     payload === undefined
       ? facts
-      : readable(await withValue(facts, "value", () => values.decode(payload)), payload);
+      : readable(await withDecoded(facts, "value", values, payload), payload);
   if (result === undefined) return seen as Seen;
-  const decode = (): unknown => (results === undefined ? result : results.decode(result));
   // Spreading would lose the methods, and a field that throws.
-  const field = Object.getOwnPropertyDescriptors(await withValue({}, "result", decode));
-  return Object.defineProperties(seen, field) as Seen;
-}
-
-/** The library writes JSON; other clients may write any text. */
-export function progressOf(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return text;
-  }
+  const field = await withDecoded({}, "result", results ?? rawResults, result);
+  return Object.defineProperties(seen, Object.getOwnPropertyDescriptors(field)) as Seen;
 }
 
 /** Decodes an ended task's result. Rejects with TASKFAILED, or BADVALUE if it fails the schema. */
@@ -91,14 +88,13 @@ export async function resultOf<Result>(
       cause: { state, reason, to, ...present({ stack }) },
     });
   }
-  if (results === undefined) return (result ?? missingResult()) as Result;
-  if (result !== undefined) return results.decode(result);
+  if (result !== undefined) return (results ?? rawResults).decode(result) as Result;
   try {
-    return (await results.check?.(undefined)) as Result;
+    return (await results?.check?.(undefined)) as Result;
   } catch (cause) {
     throw new TrubaError(
       "BADVALUE",
-      `${subject} was acknowledged without a result; ${resultAdvice}`,
+      `${subject} was acknowledged without a result; a worker stores what its handler returns only if its queue has the option result, such as result: json()`,
       { cause },
     );
   }

@@ -236,8 +236,10 @@ export class TaskBatches<Out> {
     const returned = await call
       .run(() => this.#plan.handler(given, { signal: call.signal, fail }))
       .finally(() => running.clear());
+    const hasOneEach = Array.isArray(returned) && returned.length === members.length;
+    // Without a schema only the tasks of runs use them, and only if the handler has kept the order.
+    if (hasOneEach && members.every(({ task }, at) => task === tasks[at])) return returned;
     if (!hasResults || returned === undefined) return undefined;
-    if (Array.isArray(returned) && returned.length === members.length) return returned;
     const got = Array.isArray(returned) ? `${returned.length} results` : shown(returned);
     const text = `the handler of workBatches has returned ${got}; it must return nothing, or an array with one result for each of its ${members.length} tasks`;
     const error = new TrubaError("BADVALUE", text);

@@ -12,7 +12,7 @@ import {
 } from "../../protocol/verbs/requests.ts";
 import type { Caller, CallLimits } from "../caller.ts";
 import { eventPages, readWithRetry } from "./queue-events.ts";
-import { progressOf } from "./seen-task.ts";
+import { jsonOrText } from "../values.ts";
 
 /** Options of `result`. */
 export interface ResultOptions extends CallLimits {
@@ -141,7 +141,7 @@ function reportProgress(waiter: ResultWaiter, progress: string | undefined): voi
   if (progress === undefined || progress === waiter.lastProgress) return;
   waiter.lastProgress = progress;
   try {
-    waiter.onProgress?.(progressOf(progress));
+    waiter.onProgress?.(jsonOrText(progress));
   } catch (error) {
     waiter.reject(error);
   }

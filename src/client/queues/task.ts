@@ -14,7 +14,7 @@ import { type NamesOf, optionsOf } from "../options.ts";
 import type { LeaseKeeper } from "./lease-keeper.ts";
 import type { NackFields } from "./settlement-batches.ts";
 import type { IfFitting, TaskResult } from "./task-result.ts";
-import { jsonOf, rawValues, textOf, type ValueCodec } from "../values.ts";
+import { jsonOf, ownBytes, rawValues, textOf, type ValueCodec } from "../values.ts";
 import { traitsOf } from "../error-traits.ts";
 
 /** Options of `nack`. */
@@ -92,13 +92,14 @@ export class Task<Out, ResultInput = unknown> implements AsyncDisposable {
 
   readonly #held: HeldTask;
   readonly #keeper: LeaseKeeper;
-  readonly #decoded: Out | TrubaError;
+  /** Without a schema it is `undefined` until it is read, since it may be text or bytes. */
+  #decoded: Out | TrubaError | undefined;
   readonly #codecs: TaskCodecs<unknown>;
 
   constructor(
     held: HeldTask,
     keeper: LeaseKeeper,
-    decoded: Out | TrubaError,
+    decoded: Out | TrubaError | undefined,
     codecs: TaskCodecs<unknown> = { values: rawValues },
   ) {
     this.#held = held;
@@ -114,11 +115,17 @@ export class Task<Out, ResultInput = unknown> implements AsyncDisposable {
     return { held: task.#held, keeper: task.#keeper };
   }
 
+  /** Internal, for workers. Throws TrubaError BADVALUE. */
+  static mustFitSchema(task: Task<unknown>): void {
+    if (task.#decoded instanceof TrubaError) throw task.#decoded;
+  }
+
   /** For workers and atomic groups. Rejects with TrubaError BADVALUE or TOOLARGE. */
   static async encodeResult(task: Task<unknown>, result: unknown): Promise<Uint8Array> {
     const codec: ValueCodec<unknown, unknown> = task.#codecs.results ?? rawValues;
     try {
-      const bytes = await codec.encode(result, undefined, true);
+      const encoded = codec.encode(result, undefined, true);
+      const bytes = await task.#keeper.caller.unready.checked(encoded);
       if (bytes.length <= limits.valueMaxBytes) return bytes;
       const text = `result is ${bytes.length} bytes; the limit is ${limits.valueMaxBytes}`;
       throw new TrubaError("TOOLARGE", text);
@@ -128,10 +135,15 @@ export class Task<Out, ResultInput = unknown> implements AsyncDisposable {
     }
   }
 
-  /** The pushed value; without a schema, its bytes. Throws TrubaError BADVALUE if it is invalid. */
+  /**
+   * The pushed value. Throws TrubaError BADVALUE if it does not fit the schema. Without a schema, it
+   * must be an object or array.
+   */
   get value(): Out {
     if (this.#decoded instanceof TrubaError) throw this.#decoded;
-    return this.#decoded;
+    const { values } = this.#codecs;
+    if (values === rawValues) this.#decoded ??= values.decode(this.#held.payload) as Out;
+    return this.#decoded as Out;
   }
 
   /**
@@ -148,6 +160,14 @@ export class Task<Out, ResultInput = unknown> implements AsyncDisposable {
    */
   json(): unknown {
     return jsonOf(this.#held.payload);
+  }
+
+  /**
+   * The payload's bytes.
+   * @example console.log(task.bytes().length);
+   */
+  bytes(): Uint8Array {
+    return this.#held.payload;
   }
 
   /** The task's number, which is the same in every delivery. */
@@ -284,7 +304,8 @@ export class Task<Out, ResultInput = unknown> implements AsyncDisposable {
   async update(changes: TaskUpdate): Promise<void> {
     const { value, metadata } = optionsOf(changes, updateNames, "update");
     const encoded = value === undefined ? undefined : this.#codecs.values.encode(value as never);
-    await this.#keeper.update(this.#held, present({ payload: await encoded, metadata }));
+    const payload = await this.#keeper.caller.unready.checked(encoded);
+    await this.#keeper.update(this.#held, present({ payload, metadata }));
   }
 
   /**
@@ -322,6 +343,16 @@ export function nackFields(
   });
 }
 
+/** What a run gets from the handler of a queue without a `result` schema: its JSON, if it has any. */
+export function resultForRun(returned: unknown): Uint8Array | undefined {
+  try {
+    const bytes = ownBytes(jsonText(returned, "the result", true));
+    return bytes.length <= limits.runValueMaxBytes ? bytes : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
 /** Wraps a held task, with its decoded value or the decoding error. */
 export function taskOf<Out>(
   held: HeldTask,
@@ -329,11 +360,9 @@ export function taskOf<Out>(
   codecs: TaskCodecs<Out>,
 ): Task<Out> | Promise<Task<Out>> {
   const { values } = codecs;
+  if (values === rawValues) return new Task<Out>(held, keeper, undefined, codecs);
   try {
-    const decoded =
-      values === rawValues
-        ? values.decode(keeper.fieldWatch.bytesOf(held.payload))
-        : keeper.schemaWatch.decode(values, held.payload);
+    const decoded = values.decode(held.payload);
     if (!(decoded instanceof Promise)) return new Task(held, keeper, decoded, codecs);
     return decoded.then(
       (value) => new Task(held, keeper, value, codecs),

@@ -21,7 +21,7 @@ import type { Duration } from "../duration.ts";
 import { HandlerPool } from "../handler-pool.ts";
 import type { HeldTask } from "./held-task.ts";
 import { atLeastOne, functionGiven, type NamesOf } from "../options.ts";
-import { nackFields, Task, taskOf } from "./task.ts";
+import { nackFields, resultForRun, Task, taskOf } from "./task.ts";
 import { PrefetchWindow } from "./prefetch-window.ts";
 import { type BatchPlan, TaskBatches } from "./task-batches.ts";
 import { TaskFeed } from "./task-feed.ts";
@@ -312,14 +312,17 @@ export class Worker<Out> extends HandlerPool<Task<unknown>> {
       const returned = await processing(caller, work, () =>
         attempt.run(() => {
           // A value that does not fit the schema fails before the handler runs.
-          const { value: _ } = task;
+          Task.mustFitSchema(task);
           // A stop may have come while the schema was checking the value.
           if (held.wasStopped) throw held.signal.reason;
           return this.#handler(task, attempt);
         }),
       );
-      const hasResult = results !== undefined && returned !== undefined && !task.settled;
-      const result = hasResult ? await Task.encodeResult(task, returned) : undefined;
+      let result: Uint8Array | undefined;
+      if (returned !== undefined && !task.settled) {
+        if (results !== undefined) result = await Task.encodeResult(task, returned);
+        else if (held.idempotencyKey !== undefined) result = resultForRun(returned);
+      }
       // The lease was lost, so the task will be delivered again, unless it was cancelled.
       if (held.lostBy !== undefined)
         throw held.wasStopped ? lateSuccess(held, keeper.queue) : held.lostBy;

@@ -5,13 +5,13 @@ import type { Attempt, HandlerContext } from "../attempt.ts";
 import { pause } from "../../base/time/pause.ts";
 import type { BackoffOptions } from "../backoff.ts";
 import { isNodeFull } from "../caller.ts";
-import { SchemaWatch } from "../definition-hints.ts";
 import type { Duration } from "../duration.ts";
 import type { HeldSession } from "./held-session.ts";
 import { repeatsUsedUp } from "./session-keeper.ts";
 import { type Answer, answerOf, type NextOperation, Unstored } from "./next-operation.ts";
 import type { NamesOf } from "../options.ts";
 import { Session } from "./session.ts";
+import { decodeRecord } from "./session-records.ts";
 import { SessionPool, type SessionPoolParts } from "./session-pool.ts";
 import { processing } from "../traced-caller.ts";
 import type { ValueCodec } from "../values.ts";
@@ -67,7 +67,6 @@ export interface HandlingParts<In, Out> extends SessionPoolParts {
 export class Handling<In, Out = In> extends SessionPool<Session<never, unknown>> {
   readonly #parts: HandlingParts<In, Out>;
   readonly #handler: SessionHandler<In, Out>;
-  readonly #schemaWatch: SchemaWatch;
   readonly #stopped = new AbortController();
   #wasKindMissing = false;
   /** The sessions whose handler is running. */
@@ -83,7 +82,6 @@ export class Handling<In, Out = In> extends SessionPool<Session<never, unknown>>
     super(parts, `sessions of kind "${parts.kind}"`, options as HandleOptions);
     this.#parts = parts;
     this.#handler = handler;
-    this.#schemaWatch = new SchemaWatch(parts.keeper.caller, `session kind "${parts.kind}"`);
     this.begin(() => this.#awaitKind());
   }
 
@@ -162,7 +160,7 @@ export class Handling<In, Out = In> extends SessionPool<Session<never, unknown>>
     const { keeper, values } = this.#parts;
     const { kind, repeats, createdAtMs } = delivered;
     const records = await Promise.all(
-      delivered.records.map((record) => this.#schemaWatch.decode(values, record)),
+      delivered.records.map(async (record) => decodeRecord(values, record)),
     );
     return new Session({ held, keeper, values }, { kind, repeats, createdAtMs, records });
   }
@@ -190,7 +188,11 @@ export class Handling<In, Out = In> extends SessionPool<Session<never, unknown>>
     const { write, end } = answer;
     const send = async (): Promise<unknown> => {
       if (end === undefined) return write && session[write.how](write.record);
-      const last = write && { how: write.how, data: await values.encode(write.record) };
+      const { unready } = keeper.caller;
+      const last = write && {
+        how: write.how,
+        data: await unready.checked(values.encode(write.record)),
+      };
       held.mustBeHeld();
       return keeper.finish(held, end, last);
     };

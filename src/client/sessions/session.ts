@@ -9,6 +9,7 @@ import { writeNames, type WriteOptions } from "../caller.ts";
 import { delayMsOf, type Duration, optionalDelayMs } from "../duration.ts";
 import type { HeldSession } from "./held-session.ts";
 import type { SessionKeeper } from "./session-keeper.ts";
+import { type DecodedRecord, decodeRecord, listOfRecords } from "./session-records.ts";
 import { optionsOf } from "../options.ts";
 import { attempted, type ValueCodec, withField } from "../values.ts";
 
@@ -18,7 +19,7 @@ export interface SessionFacts<Out> {
   /** Deliveries so far, this one included; 0 for a new one. */
   readonly repeats: number;
   readonly createdAtMs: number;
-  readonly records: readonly Out[];
+  readonly records: readonly DecodedRecord<Out>[];
 }
 
 /** A signal that was sent while you own the session. */
@@ -46,9 +47,10 @@ export class Session<In, Out = In> implements AsyncDisposable {
 
   readonly #parts: SessionParts<In, Out>;
   readonly #facts: SessionFacts<Out>;
-  #records: readonly Out[];
+  /** Made when it is read, from `#placed`. */
+  #records: readonly Out[] | undefined;
   /** The records by index. Parallel appends leave holes until all have their responses. */
-  #placed: Out[];
+  #placed: DecodedRecord<Out>[];
   #signals: readonly SessionSignal<Out>[] = [];
   /** Set while an asynchronous schema decodes signals. */
   #decoding: Promise<void> | undefined;
@@ -58,7 +60,6 @@ export class Session<In, Out = In> implements AsyncDisposable {
   constructor(parts: SessionParts<In, Out>, facts: SessionFacts<Out>) {
     this.#parts = parts;
     this.#facts = facts;
-    this.#records = facts.records;
     this.#placed = [...facts.records];
     parts.held.onSignal = (signal) => this.#addSignal(signal);
     for (const signal of parts.held.signals) this.#addSignal(signal);
@@ -72,9 +73,13 @@ export class Session<In, Out = In> implements AsyncDisposable {
   }
 
   /** For atomic groups: a record was stored at `place`, from 0. */
-  static remember<Out>(session: Session<never, Out>, place: number, record: Out): void {
+  static remember<Out>(
+    session: Session<never, Out>,
+    place: number,
+    record: DecodedRecord<Out>,
+  ): void {
     session.#placed[place] = record;
-    session.#records = session.#placed.filter(() => true);
+    session.#records = undefined;
   }
 
   /** For atomic groups: the records were dropped. */
@@ -105,9 +110,13 @@ export class Session<In, Out = In> implements AsyncDisposable {
     return new Date(this.#facts.createdAtMs);
   }
 
-  /** The records known to this owner, in order. */
+  /**
+   * The records known to this owner, in order. Without a schema, a record that is not an object or
+   * array throws TrubaError BADVALUE when it is read.
+   */
   get records(): readonly Out[] {
-    return this.#records;
+    const placed = () => this.#placed.filter(() => true);
+    return (this.#records ??= listOfRecords(this.#parts.values, placed()));
   }
 
   /**
@@ -223,7 +232,7 @@ export class Session<In, Out = In> implements AsyncDisposable {
   ): Promise<void> {
     const { held, keeper, values } = this.#parts;
     held.mustBeHeld();
-    const encoded = values.encode(record);
+    const encoded = keeper.caller.unready.checked(values.encode(record), options.signal);
     const ready =
       earlier === undefined
         ? encoded
@@ -232,7 +241,7 @@ export class Session<In, Out = In> implements AsyncDisposable {
     const { recordsCount } = await (ready instanceof Promise
       ? keeper.caller.unready.inTurn([slotOfName(held.session)], ready, options, send)
       : send(ready, options));
-    const decoded = await values.decode(await encoded);
+    const decoded = await decodeRecord(values, await encoded);
     if (how === "replace") Session.forget(this);
     Session.remember(this, recordsCount - 1, decoded);
     await this.#decoding;

@@ -23,6 +23,7 @@ import type { SessionKeeper } from "./session-keeper.ts";
 import { handlerGiven, nameGiven, type NamesOf, optionsOf } from "../options.ts";
 import { Schedules } from "../schedules.ts";
 import { Session, type SessionSignal } from "./session.ts";
+import { decodeRecord, listOfRecords } from "./session-records.ts";
 import {
   type InboxReceipt,
   type InTransaction,
@@ -193,17 +194,17 @@ export class Sessions<In, Out = In> {
     const { values } = this.#definition;
     const given = optionsOf(options, newNames, "new");
     const { tag, detached = false } = given;
-    const bytes = data === undefined ? undefined : await values.encode(data);
+    const { caller } = this.#keeper;
+    const { data: bytes } = await caller.unready.checked(this.#dataOf(data), given.signal);
     const request = {
       kind: this.kind,
       ...present({ data: bytes, tag, detached: detached || undefined }),
     };
-    const { caller } = this.#keeper;
     const createdAtMs = caller.channel.serverNowMs();
     const after = this.#keeper.lastLoss;
     const handle = await caller.call("session.new", request, given);
     const held = this.#keeper.hold(handle, { detached, after });
-    const records = bytes === undefined ? [] : [await values.decode(bytes)];
+    const records = bytes === undefined ? [] : [await decodeRecord(values, bytes)];
     const facts = { kind: this.kind, repeats: 0, createdAtMs, records };
     return new Session({ held, keeper: this.#keeper, values }, facts);
   }
@@ -231,8 +232,11 @@ export class Sessions<In, Out = In> {
       "start",
     );
     const tx = transactionOf(given);
-    const request = { ...startRequest(this.kind, given), ...(await this.#dataOf(data)) };
     const { caller } = this.#keeper;
+    const request = {
+      ...startRequest(this.kind, given),
+      ...(await caller.unready.checked(this.#dataOf(data), given.signal)),
+    };
     if (tx !== undefined) return caller.insert(tx, { verb: "session.new", request });
     return (await caller.call("session.new", request, given)).session;
   }
@@ -365,8 +369,11 @@ export class Sessions<In, Out = In> {
       withValue({ at: new Date(atMs) }, "record", () => values.decode(record)),
     );
     const facts = decoded === undefined ? info : { ...info, signals: await Promise.all(decoded) };
-    return withValue(facts, "records", () =>
-      Promise.all(records.map((record) => values.decode(record))),
+    return withValue(facts, "records", async () =>
+      listOfRecords(
+        values,
+        await Promise.all(records.map(async (one) => decodeRecord(values, one))),
+      ),
     );
   }
 }

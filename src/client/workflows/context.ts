@@ -1,5 +1,5 @@
 /** The API that workflow code sees. */
-import type { Json } from "../../base/json.ts";
+import type { Recorded } from "../../base/json.ts";
 import type { Int64 } from "../../protocol/verbs/field.ts";
 import type { BackoffOptions } from "../backoff.ts";
 import type { QueueDefinition, RawIn } from "../definitions.ts";
@@ -13,19 +13,6 @@ import type {
   WorkflowTypes,
 } from "./definition.ts";
 import type { OnExhausted } from "./on-exhausted.ts";
-
-/** A value as it comes back from the history, where it is JSON: a Date becomes text. */
-export type Recorded<Value> = Value extends Json
-  ? Value
-  : Value extends { toJSON(): infer Written }
-    ? Written
-    : Value extends readonly unknown[]
-      ? { [Index in keyof Value]: Recorded<Value[Index]> }
-      : Value extends object
-        ? { [Name in keyof Value as DataName<Value, Name>]: Recorded<Value[Name]> }
-        : Value;
-
-type DataName<Value, Name extends keyof Value> = Value[Name] extends Function ? never : Name;
 
 /** The argument of a step, and the second argument of its undo. */
 export interface StepContext<Event = unknown> {
@@ -299,7 +286,8 @@ export interface WorkflowContext<Types extends WorkflowTypes = WorkflowTypes> {
   /**
    * Pushes a task exactly once, and returns its result. The run needs no worker meanwhile. Throws
    * an Error with the code TASKFAILED if the task is dead, expired or cancelled. While the queue is
-   * full, the call waits.
+   * full, the call waits. Without a `result` schema, the result is what the handler has returned, as
+   * JSON, or `undefined` if that cannot be stored.
    * @example await ctx.task("mail", emailQueue, { to: "ann" }, { group: "tenant-7" });
    */
   task<In, Result>(
@@ -312,8 +300,8 @@ export interface WorkflowContext<Types extends WorkflowTypes = WorkflowTypes> {
     name: string,
     queue: string,
     value: RawIn,
-    options?: TaskCallOptions<Uint8Array> & { readonly undoUnfinished?: false | undefined },
-  ): Promise<Uint8Array>;
+    options?: TaskCallOptions<unknown> & { readonly undoUnfinished?: false | undefined },
+  ): Promise<unknown>;
   /**
    * Runs a task that is undone even if it has not finished.
    * @example
@@ -332,8 +320,8 @@ export interface WorkflowContext<Types extends WorkflowTypes = WorkflowTypes> {
     name: string,
     queue: string,
     value: RawIn,
-    options: UnfinishedTaskOptions<Uint8Array>,
-  ): Promise<Uint8Array>;
+    options: UnfinishedTaskOptions<unknown>,
+  ): Promise<unknown>;
   /**
    * Applies an atomic group exactly once, on any one partition. If the group is rejected, throws
    * a TrubaError with the failed operation's code; only QUEUEFULL is retried, like a step. `record`

@@ -10,7 +10,7 @@ import { type Duration, optionalDelayMs, optionalMs } from "../duration.ts";
 import { jsonText } from "../json-value.ts";
 import { nameGiven, type NamesOf, optionsOf } from "../options.ts";
 import { keepLimitsOf } from "../queues/queue-policies.ts";
-import { SchemaValues } from "../values.ts";
+import { SchemaValues } from "../schema-values.ts";
 import { type OnExhausted, onExhaustedGiven } from "./on-exhausted.ts";
 
 export type Schema = StandardSchemaV1 | undefined;
@@ -188,17 +188,30 @@ export class WorkflowValue {
   }
 
   /**
-   * @internal Returns `undefined` for `undefined`. The schema checks the value after a JSON round
-   * trip.
+   * @internal For a value that a run reads: an input, a signal or a question. The run stores the
+   * schema's first output, so it needs no defaults, and a repeated start has the same input.
    */
   async encode(value: unknown, isResult = false): Promise<string | undefined> {
-    const text =
-      value === undefined
-        ? value
-        : (this.#values?.textOf(value, this.#name, isResult) ??
-          jsonText(value, this.#name, isResult));
-    await this.#values?.check(parsed(text));
-    return text;
+    if (value === undefined) return this.check(value).then(() => value);
+    const json = jsonText(value, this.#name, isResult);
+    return this.#values?.givenText(json) ?? json;
+  }
+
+  /** @internal For a result or an answer, which may be read any number of times. */
+  async encodeResult(value: unknown): Promise<string | undefined> {
+    if (value === undefined) return this.encodeConstant(value, "anew at each read");
+    return this.stableText(jsonText(value, this.#name, true));
+  }
+
+  /** @internal As {@link SchemaValues.stableText}. */
+  stableText(json: string): string | Promise<string> {
+    return this.#values?.stableText(json) ?? json;
+  }
+
+  /** @internal As {@link SchemaValues.constantText}. */
+  async encodeConstant(value: unknown, why: string): Promise<string | undefined> {
+    const json = value === undefined ? value : jsonText(value, this.#name);
+    return this.#values === undefined ? json : this.#values.constantText(json, why);
   }
 
   /** @internal The schema's output for a parsed value. */

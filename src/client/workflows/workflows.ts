@@ -1,5 +1,6 @@
 /** The public API for the runs of one workflow. */
 import { TrubaError } from "../../base/errors.ts";
+import type { Recorded } from "../../base/json.ts";
 import { present } from "../../base/present.ts";
 import { randomUuid } from "../../base/random.ts";
 import { shown } from "../../base/shown-value.ts";
@@ -34,7 +35,7 @@ import { jsonText } from "../json-value.ts";
 import type { SessionKeeper } from "../sessions/session-keeper.ts";
 import { handlerGiven, nameGiven, optionsOf } from "../options.ts";
 import { readWithRetry, waitMs } from "../queues/queue-events.ts";
-import { Schedules } from "../schedules.ts";
+import { Schedules, sharedByFirings } from "../schedules.ts";
 import {
   type InboxReceipt,
   type InTransaction,
@@ -184,7 +185,9 @@ export interface SeenRun<Input = unknown, Result = unknown> extends RunFields {
  * A value of a run as `get` returns it, before a schema has transformed it. An interface becomes a
  * plain object type, so that you can cast it to `Record<string, unknown>`.
  */
-export type StoredValue<T> = T extends object ? { [Key in keyof T]: T[Key] } : T;
+export type StoredValue<T> = T extends object
+  ? { [Key in keyof Recorded<T>]: Recorded<T>[Key] }
+  : T;
 
 const retryNames = { force: true, only: true, from: true, dryRun: true, ...writeNames } as const;
 const runListNames = { state: true, prefix: true, newest: true, ...listNames } as const;
@@ -216,7 +219,8 @@ export class Workflows<Types extends WorkflowTypes = WorkflowTypes> {
   get schedules(): Schedules<Types["input"]["in"], Types["input"]["out"]> {
     const { name: workflow, input, settings } = this.#definition;
     const values = {
-      encode: async (value: unknown) => pooledBytes((await input.encode(value)) ?? ""),
+      encode: async (value: unknown) =>
+        pooledBytes((await input.encodeConstant(value, sharedByFirings)) ?? ""),
       decode: (bytes: Uint8Array) => input.check(parsed(textOf(bytes) || undefined)),
     };
     return new Schedules({ workflow }, values, this.#caller, { workflow, ...settings });
@@ -270,14 +274,13 @@ export class Workflows<Types extends WorkflowTypes = WorkflowTypes> {
       ...named,
       ...present({ delay, timeout }),
     });
-    if (tx !== undefined)
-      return {
-        id,
-        ...(await this.#caller.insert(tx, { verb: "workflow.start", request: await request })),
-      };
-    if (id === given.id || group !== undefined)
-      return this.#caller.callWhenReady("workflow.start", named, request, given);
-    return this.#caller.call("workflow.start", await request, { hasRandomId: true, ...given });
+    const caller = this.#caller;
+    if (tx === undefined && (id === given.id || group !== undefined))
+      return caller.callWhenReady("workflow.start", named, request, given);
+    const ready = await caller.unready.checked(request, given.signal);
+    if (tx === undefined)
+      return caller.call("workflow.start", ready, { hasRandomId: true, ...given });
+    return { id, ...(await caller.insert(tx, { verb: "workflow.start", request: ready })) };
   }
 
   /**

@@ -26,6 +26,7 @@ import { type TableSlots, inAllPartitions } from "../row-slots.ts";
 import { decodeStoredOutcome, encodeStoredOutcome, notStored } from "./answer-codec.ts";
 import { ClientOutcomes } from "./client-outcomes.ts";
 import { type StoredOutcome, StoredOutcomes } from "./stored-outcomes.ts";
+import { withoutChecksum } from "../../protocol/request-id-spelling.ts";
 import { operationChecksum } from "./operation-checksum.ts";
 import type { ReleasedOutcomes } from "./released-outcomes.ts";
 import { RequestIdReader } from "./request-id.ts";
@@ -92,15 +93,15 @@ export class Once {
     const known = this.#clients.find(id);
     if (known === "below") return belowFloor(id);
     if (known === undefined && !this.#clients.hasEarlier(id)) return outOfOrder;
-    if (id.givenBytes === 0) return known && answerOf(known, operation);
+    if (id.givenBytes === 0) return known && this.#answerOf(known, operation);
     operation.requestIdStart = operation.bodyStart - id.givenBytes;
     operation.requestIdBytes = id.givenBytes;
     this.#given.read(operation.buffer, operation.requestIdStart, operation.requestIdBytes);
     const stored = this.#stored(this.#given, operation);
-    if (known !== undefined) return stored ?? answerOf(known, operation);
+    if (known !== undefined) return stored ?? this.#answerOf(known, operation);
     if (stored === undefined) return this.#untimely(this.#given, moment);
     // This repeats an earlier call. It changes nothing, but later writes may follow it.
-    const checksum = operationChecksum(operation);
+    const checksum = id.checksum ?? operationChecksum(operation);
     this.#clients.keep(id, { checksum, number: moment.number + 1, answer: notStored });
     return stored;
   }
@@ -108,8 +109,18 @@ export class Once {
   /** The outcome that is stored for an id of the program. */
   #stored(id: RequestIdReader, operation: OperationReader): Outcome | undefined {
     const address = this.#kept.find(id);
-    if (address !== 0) return answerOf(this.#kept.at(address), operation);
+    if (address !== 0) return this.#answerOf(this.#kept.at(address), operation);
     return this.#released.count === 0 ? undefined : this.#released.known(operation);
+  }
+
+  /** The first attempt may have come before the level that allows a checksum in the id. */
+  #answerOf(stored: StoredOutcome, operation: OperationReader): Outcome {
+    const { checksum } = stored;
+    if (checksum === this.#id.checksum || checksum === operationChecksum(operation))
+      return answerOf(stored);
+    const id = operation.buffer.toString("latin1", operation.requestIdStart, operation.bodyStart);
+    const text = `request id ${withoutChecksum(id)} was used with another operation`;
+    return errorOutcome("REQUESTREUSED", text);
   }
 
   /** The rejection of a new id whose timestamp is too far from log time. */
@@ -126,7 +137,7 @@ export class Once {
     const isLibrary = this.#id.counter > 0;
     if (!isLibrary && isRetryable(outcome)) return;
     const kept = {
-      checksum: operationChecksum(operation),
+      checksum: this.#id.checksum ?? operationChecksum(operation),
       number,
       answer: encodeStoredOutcome(outcome, number, level),
     };
@@ -156,14 +167,7 @@ function isRetryable(outcome: Outcome): boolean {
   return (outcome.kind === "error" || outcome.kind === "aborted") && outcome.code === "QUEUEFULL";
 }
 
-function answerOf(
-  { checksum, number, answer }: StoredOutcome,
-  operation: OperationReader,
-): Outcome {
-  if (checksum !== operationChecksum(operation)) {
-    const id = operation.buffer.toString("latin1", operation.requestIdStart, operation.bodyStart);
-    return errorOutcome("REQUESTREUSED", `request id ${id} was used with another operation`);
-  }
+function answerOf({ number, answer }: StoredOutcome): Outcome {
   const outcome = decodeStoredOutcome(answer, number);
   if (outcome === undefined)
     return errorOutcome(

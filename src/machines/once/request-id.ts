@@ -12,17 +12,25 @@
  *
  *     ~CLIENT~N~B A,A      the write must follow the client's requests A; a single 0 names none
  *     ~CLIENT~N~B A,A ID   the same, for a write to which the program has given its own ID
+ *
+ * From feature level 6 on, a write's id may follow `=CHECKSUM `, which has eight hexadecimal digits.
+ * The write's repeats are then recognized by that checksum: see client/given-values.ts.
  */
 import { createHash } from "node:crypto";
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import { isUuidV7, parseUuid, uuidBytes, uuidTextBytes, uuidV7Ms } from "../../base/uuid.ts";
-import { canonicalRequestId } from "../../protocol/request-id-spelling.ts";
+import {
+  canonicalRequestId,
+  checksumPrefixBytes,
+  withoutChecksum,
+} from "../../protocol/request-id-spelling.ts";
 
 const quote = 0x22;
 const tilde = 0x7e;
 const space = 0x20;
 const comma = 0x2c;
+const equals = 0x3d;
 
 const orderedId = new RegExp(
   `^~[!-~]{16}~\\d{1,15}~\\d{1,15} \\d{1,15}(?:,\\d{1,15}){0,${limits.earlierWritesMaxCount - 1}}(?:$| (?!"?~)(.+)$)`,
@@ -65,7 +73,17 @@ export class RequestIdReader {
   /** For an ordered id: the length of the program's own id at its end. Otherwise 0. */
   givenBytes = 0;
 
+  /** The checksum that precedes the id, if any. */
+  checksum: number | undefined;
+
   read(source: Buffer, start: number, bytes: number): void {
+    if (bytes > checksumPrefixBytes && source[start] === equals && hasChecksum(source, start)) {
+      const idStart = start + checksumPrefixBytes;
+      this.read(source, idStart, bytes - checksumPrefixBytes);
+      this.checksum = parseInt(source.toString("latin1", start + 1, idStart), 16);
+      return;
+    }
+    this.checksum = undefined;
     while (this.earlier.length > 0) this.earlier.pop();
     this.givenBytes = 0;
     if (isQuoted(source, start, bytes)) {
@@ -139,10 +157,17 @@ export function checkRequestId(id: Uint8Array): void {
 }
 
 /** Like {@link checkRequestId}, for a write to the log, which may have an ordered id. */
-export function checkWriteId(id: Buffer): void {
+export function checkWriteId(whole: Buffer): void {
+  const id =
+    whole[0] === equals ? Buffer.from(withoutChecksum(whole.toString("latin1")), "latin1") : whole;
   const ordered = isOrdered(id) ? orderedId.exec(id.toString("latin1")) : null;
   if (ordered === null) checkRequestId(id);
   else if (ordered[1] !== undefined) checkRequestId(id.subarray(id.length - ordered[1].length));
+}
+
+/** For a checked id, since only these have a space so early. */
+export function hasChecksum(id: Buffer, start = 0): boolean {
+  return id[start + checksumPrefixBytes - 1] === space;
 }
 
 function isOrdered(id: Buffer): boolean {

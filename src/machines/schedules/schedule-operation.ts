@@ -14,7 +14,7 @@ import { asBuffer } from "../../base/bytes.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { present } from "../../base/present.ts";
 import { shown } from "../../base/shown-value.ts";
-import { parseJson } from "../../patch/json-text.ts";
+import { parseJson, refuseInexact } from "../../patch/json-text.ts";
 import { oneOfText } from "../../protocol/matched-texts.ts";
 import { checkPush, profileIn } from "../../protocol/push-rules.ts";
 import { slotOf } from "../../slots/slots.ts";
@@ -180,7 +180,9 @@ function flagsOf(
 function checkInput(input: Pick<Definition, "payload" | "placeholder">): void {
   if (!isUtf8(input.payload))
     throw new TrubaError("BADJSON", "payload is not UTF-8; the input of a run must be JSON");
-  parseJson(input.payload.toString(), "payload (the workflow's input)");
+  const [text, what] = [input.payload.toString(), "payload (the workflow's input)"];
+  parseJson(text, what);
+  refuseInexact(text, what, true);
   parseJson(payloadAt(input, 0).toString(), "payload with its placeholder replaced by a time");
 }
 

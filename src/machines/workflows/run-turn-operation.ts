@@ -3,7 +3,7 @@ import { asBuffer } from "../../base/bytes.ts";
 import { TrubaError } from "../../base/errors.ts";
 import type { Json } from "../../base/json.ts";
 import { limits } from "../../base/limits.ts";
-import { parseJson } from "../../patch/json-text.ts";
+import { parseJson, refuseInexact } from "../../patch/json-text.ts";
 import { slotOf } from "../../slots/slots.ts";
 import { checkedCount, tooLarge } from "../../protocol/checked-count.ts";
 import { repliesIn, replyStates } from "../../protocol/question-replies.ts";
@@ -70,7 +70,9 @@ export function checkedJson(
   if (text === undefined) return undefined;
   const bytes = Buffer.byteLength(text);
   if (bytes > maxBytes) throw tooLarge(field, bytes, maxBytes);
-  return parseJson(text, field);
+  const value = parseJson(text, field);
+  refuseInexact(text, field, true);
+  return value;
 }
 
 const checkRunning = fieldsCheck(namedFields({ running: runningSteps }));

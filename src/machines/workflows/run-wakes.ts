@@ -10,6 +10,7 @@ import type { SessionLifecycle } from "../sessions/session-lifecycle.ts";
 import { isUndelivered } from "../sessions/session-row.ts";
 import { type NewSignal, dataBytes } from "./run-notes.ts";
 import { type RunRow, extended, obstacleOf } from "./run-row.ts";
+import type { TaskReply } from "../../protocol/workflow-history.ts";
 import { type RunTables, hasFeature, sessionOf } from "./run-tables.ts";
 
 export class RunWakes {
@@ -35,7 +36,13 @@ export class RunWakes {
     const fits = hasFeature(this.#tables, "largeHistories")
       ? bytes <= limits.callAllowanceBytes || run.endsBytes + bytes <= limits.historyCapacityBytes
       : run.endsBytes + bytes <= this.#tables.workflows.settings(run.kind).maxBytes;
-    this.send(run, fits ? end : { type: "oversized", name: end.name, atMs: end.atMs }, moment);
+    if (fits) return void this.send(run, end, moment);
+    const isDone =
+      end.type === "task" &&
+      hasFeature(this.#tables, "oversizedSuccess") &&
+      (JSON.parse(end.data ?? "{}") as Partial<TaskReply>).state === "done";
+    const reply = isDone && { data: '{"state":"done"}' };
+    this.send(run, { type: "oversized", name: end.name, atMs: end.atMs, ...reply }, moment);
   }
 
   /** A stored session becomes due, and an active one's holder is notified. */

@@ -13,7 +13,7 @@ import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import { type Random, randomHex } from "../../base/random.ts";
 import type { DocumentService } from "../../documents/vocabulary.ts";
-import { canonicalRequestId } from "../../protocol/request-id-spelling.ts";
+import { canonicalRequestId, withoutChecksum } from "../../protocol/request-id-spelling.ts";
 import type { Operation, AtomicOperations } from "../../machines/operation.ts";
 import type { Outcome } from "../../machines/outcome.ts";
 import type { Owner } from "../../machines/owner.ts";
@@ -492,8 +492,9 @@ export class Requests {
   }
 
   /** Picks a tag for a new session. Using the request id sends a retry to the same partition. */
-  newTag({ requestId }: Pick<RequestContext, "requestId">): string {
-    if (requestId === undefined) return this.#randomTag();
+  newTag(context: Pick<RequestContext, "requestId">): string {
+    if (context.requestId === undefined) return this.#randomTag();
+    const requestId = withoutChecksum(context.requestId);
     const plain = canonicalRequestId(requestId);
     // Version 0.3.0 derived the tag from the request id without normalizing it.
     const released = plain === requestId ? undefined : tagOfId(requestId);

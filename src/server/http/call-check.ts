@@ -2,6 +2,7 @@
 import { TrubaError } from "../../base/errors.ts";
 import { requestIdProblem } from "../../machines/once/request-id.ts";
 import { isDryRunOption } from "../../protocol/dry-run-option.ts";
+import { withoutChecksum } from "../../protocol/request-id-spelling.ts";
 import { isMediaType, parseJson } from "./bodies.ts";
 import type { HttpCall, Route } from "./route.ts";
 import { type Values, dryRunHint, fromQuery, fromWire } from "./wire.ts";
@@ -97,7 +98,7 @@ function requestIdOf(header: string | readonly string[] | undefined): string | u
   if (header === undefined) return undefined;
   const text = String(header).trim();
   const id = /^("(?:[^"\\]|\\["\\])*") *;/.exec(text)?.[1] ?? text;
-  const bad = requestIdProblem(Buffer.from(id, "utf8"));
+  const bad = requestIdProblem(Buffer.from(withoutChecksum(id), "utf8"));
   if (bad === undefined) return id;
   throw new TrubaError("BADVALUE", `Idempotency-Key: ${bad}`);
 }

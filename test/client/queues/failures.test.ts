@@ -7,16 +7,16 @@ import { closeSync, openSync, readdirSync, readFileSync, writeSync } from "node:
 import { join } from "node:path";
 import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import type { ParsedValue } from "../../../src/client/values.ts";
 import { connect, queue, type Queue, TrubaError, VirtualClock } from "../../../src/index.ts";
 import { TestNode } from "../test-node.ts";
 import { open } from "../../support/engine.ts";
 import { request, TestServer } from "../../server/test-server.ts";
-import { textOf } from "../../support/checks.ts";
 import { LossyProxy } from "../lossy-proxy.ts";
 import { Place } from "../place.ts";
 import { ticksDuring } from "../../support/durations.ts";
 
-type Bytes = Queue<Uint8Array | string, Uint8Array>;
+type Bytes = Queue<Uint8Array | string, ParsedValue>;
 
 /** For tests of the files of the write-ahead log. */
 const own = { log: "own" };
@@ -27,7 +27,7 @@ const byRange = queue("orders", { priorities: { min: -1, max: 8 } });
 async function drain(tasks: Bytes): Promise<string[]> {
   const taken = await tasks.popMany(1_000);
   await Promise.all(taken.map((task) => task.ack()));
-  return taken.map((task) => textOf(task.value));
+  return taken.map((task) => task.text());
 }
 
 async function codeOf(refused: Promise<unknown>): Promise<string> {
@@ -85,7 +85,7 @@ suite("queues across restarts", () => {
       const names = (await db.queues()).map((one) => [one.queue, one.implementation]);
       assert.deepEqual(names, [["orders", "range"]]);
       assert.deepEqual(
-        (await db.queue(byRange).peek()).map(({ value }) => textOf(value)),
+        (await db.queue(byRange).peek()).map((task) => task.text()),
         ["kept"],
       );
       assert.equal(await codeOf(db.queue("old").push("x")), "NOQUEUE");
@@ -153,10 +153,7 @@ suite("queues over broken connections", () => {
     await other.queue("default").push("first");
     await other.queue("default").push("second");
     const db = await connect(node.address);
-    assert.equal(
-      textOf((await db.queue("default").pop({ lease: "1h" }))?.value ?? Buffer.of()),
-      "first",
-    );
+    assert.equal((await db.queue("default").pop({ lease: "1h" }))?.text(), "first");
     assert.deepEqual((await other.queue("default").count()).leased, 1);
     await db.close();
     while ((await other.queue("default").count()).leased > 0) await sleep(2);
@@ -190,7 +187,7 @@ suite("queues over broken connections", () => {
     }
     await db.close();
     const [again] = await watch.queue("default").popMany(1);
-    assert.equal(textOf(again?.value ?? Buffer.of()), "x");
+    assert.equal(again?.text(), "x");
     assert.ok((again?.deliveries ?? 0) >= 2);
   });
 
@@ -223,7 +220,7 @@ suite("queues over broken connections", () => {
     proxy.loseAnswerTo("QUEUE.POP");
     const task = await db.queue("default").pop({ wait: "10s", lease: "1h" });
     assert.equal(proxy.lost, 1);
-    assert.equal(textOf(task?.value ?? Buffer.of()), "x");
+    assert.equal(task?.text(), "x");
     assert.equal(task?.deliveries, 2);
     await task.ack();
   });

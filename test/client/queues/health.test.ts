@@ -157,7 +157,7 @@ suite("late and failing queues", () => {
   test("a handler that hangs after many quick tasks makes its queue late", async () => {
     await using world = await openWorld();
     await world.queue.pushMany(items(500));
-    world.queue.work((task) => (String(task.value) === "item 480" ? never() : undefined));
+    world.queue.work((task) => (task.text() === "item 480" ? never() : undefined));
     assert.deepEqual(await world.causesOver(3 * minute), ["hung"]);
   });
 
@@ -308,10 +308,7 @@ suite("late and failing queues", () => {
       await using world = await openWorld();
       const { task } = await world.queue.push("bad", { group: "a" });
       await world.queue.push("behind", { group: "a" });
-      world.queue.work(
-        { ...quiet, concurrency: 2 },
-        (it) => String(it.value) === "bad" && handle(),
-      );
+      world.queue.work({ ...quiet, concurrency: 2 }, (it) => it.text() === "bad" && handle());
       const push = () => world.queue.pushMany(items(20));
       assert.deepEqual(await world.causesOver(3 * minute, push), [late]);
       assert.equal((await world.health()).blockedBy, task);
@@ -380,9 +377,9 @@ suite("the figures of a queue", () => {
   test("stats and metrics have the counts and times of deliveries", async () => {
     await using world = await openWorld({ maxDeliveries: 1 });
     await world.queue.pushMany(items(20));
-    world.queue.work({ ...quiet, concurrency: 20 }, async ({ value }) => {
-      await world.sleep(Number(String(value).slice(5)) < 18 ? 200 : 2_000);
-      assert.notEqual(String(value), "item 0");
+    world.queue.work({ ...quiet, concurrency: 20 }, async (task) => {
+      await world.sleep(Number(task.text().slice(5)) < 18 ? 200 : 2_000);
+      assert.notEqual(task.text(), "item 0");
     });
     await world.clock.advance("1m");
     const { recent, run } = await world.health();

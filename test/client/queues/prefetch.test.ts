@@ -51,7 +51,7 @@ suite("a default worker", () => {
       await using here = await scene(small(1_000));
       const before = here.entries();
       const seen: string[] = [];
-      here.jobs.work((task) => void seen.push(String(Buffer.from(task.value))));
+      here.jobs.work((task) => void seen.push(task.text()));
       await here.clock.advanceSettled(3_000);
       assert.deepEqual(seen, small(1_000));
       assert.ok(here.entries() - before <= 50, `${here.entries() - before} entries`);
@@ -75,7 +75,7 @@ suite("a default worker", () => {
     await using db = await open({ memory: true, clock });
     const jobs = db.queue("default");
     await jobs.pushMany(small(40));
-    jobs.work(({ value }) => value.length > 2 && delay(clock, 30));
+    jobs.work((task) => task.bytes().length > 2 && delay(clock, 30));
     await clock.advance(1);
     // Each push leads to a pop of its own.
     for (const _ of upTo(9)) await jobs.push(Buffer.alloc(limits.prefetchMaxBytes / 4));
@@ -173,7 +173,7 @@ for (const { way, title, options } of places)
       const gate = new Gate();
       const seen: string[] = [];
       await using _worker = jobs.work({ prefetch: 3 }, (task) => {
-        seen.push(String(Buffer.from(task.value)));
+        seen.push(task.text());
         return gate.opened;
       });
       const has = async (expected: object) =>

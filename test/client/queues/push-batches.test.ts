@@ -8,6 +8,7 @@ import { SeededRandom } from "../../../src/base/seeded-random.ts";
 import { VirtualClock } from "../../../src/base/time/virtual-clock.ts";
 import { Caller, type WriteOptions } from "../../../src/client/caller.ts";
 import { queue } from "../../../src/client/definitions.ts";
+import type { ParsedValue } from "../../../src/client/values.ts";
 import type { Queue } from "../../../src/client/queues/queue.ts";
 import { connect } from "../../../src/embedded/connect.ts";
 import type { Channel } from "../../../src/protocol/channel.ts";
@@ -15,13 +16,13 @@ import { LossyProxy } from "../lossy-proxy.ts";
 import { TestNode } from "../test-node.ts";
 import { suiteWorld, ways } from "../ways.ts";
 
-type Jobs = Queue<unknown, Uint8Array>;
+type Jobs = Queue<unknown, ParsedValue>;
 
 const narrow = queue("narrow", { maxSize: 3, maxPayload: 4 });
 
 async function textsIn(jobs: Jobs): Promise<Map<number, string>> {
   const tasks = await jobs.popMany(100);
-  return new Map(tasks.map(({ task, value }) => [task, Buffer.from(value).toString()]));
+  return new Map(tasks.map((seen) => [seen.task, seen.text()]));
 }
 
 async function checkMixedOutcomes(jobs: Jobs): Promise<void> {
@@ -60,7 +61,7 @@ for (const way of ways)
       await Promise.all(groups.map((group) => jobs.push(group, { group })));
       const tasks = await jobs.peek();
       assert.deepEqual(
-        tasks.map(({ group, value }) => [group, Buffer.from(value).toString()]),
+        tasks.map((task) => [task.group, task.text()]),
         groups.map((group) => [group, group]),
       );
     });

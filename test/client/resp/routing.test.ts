@@ -5,7 +5,6 @@ import { must } from "../../../src/base/assert.ts";
 import { queue } from "../../../src/client/definitions.ts";
 import type { Truba } from "../../../src/client/truba.ts";
 import { clientPort, tokenOf } from "../../server/ports.ts";
-import { textOf } from "../../support/checks.ts";
 import { nameOn, partitions, SpreadWorld } from "../spread-world.ts";
 
 /** Sends heartbeats only when the test asks for one, so that the placement table can be stale. */
@@ -30,7 +29,7 @@ async function createQueues(db: Truba) {
 }
 
 async function payloadsOf(db: Truba, name: string): Promise<string[]> {
-  return (await db.queue(name).popMany(1_000)).map(({ value }) => textOf(value));
+  return (await db.queue(name).popMany(1_000)).map((task) => task.text());
 }
 
 suite("requests in a spread cluster", () => {
@@ -45,7 +44,7 @@ suite("requests in a spread cluster", () => {
         for (const partition of partitions) {
           const [key, jobs] = [nameOn(partition, "k"), must(queues[partition])];
           await db.records().set(key, "v");
-          assert.equal(textOf((await db.records().get(key))?.value), "v");
+          assert.equal((await db.records().get(key))?.text(), "v");
           const waiting = jobs.pop({ wait: "5s" });
           await world.pass(50);
           await db.atomic((group) => void group.queue(jobs.name).push("x"));
@@ -93,12 +92,12 @@ suite("requests in a spread cluster", () => {
       assert.equal(world.whoGot("RECORD.SET"), "aaaa");
       await world.grow("d");
       for (const key of keys) {
-        assert.equal(textOf((await db.records().get(key))?.value), "old");
+        assert.equal((await db.records().get(key))?.text(), "old");
         await db.records().set(key, "new");
       }
       assert.equal(world.whoGot("RECORD.SET") + world.whoGot("RECORD.GET"), "aaaaaaaa");
       await refresh();
-      for (const key of keys) assert.equal(textOf((await db.records().get(key))?.value), "new");
+      for (const key of keys) assert.equal((await db.records().get(key))?.text(), "new");
       assert.equal(world.whoGot("RECORD.GET"), "abcd");
     }));
 
@@ -209,7 +208,7 @@ suite("requests in a spread cluster", () => {
         const partition = world.ledElsewhere("a");
         const [jobs, leader] = [must(queues[partition]), world.leaderOf(partition)];
         const done: string[] = [];
-        jobs.work(({ value }) => void done.push(textOf(value)));
+        jobs.work((task) => void done.push(task.text()));
         await world.pass(100);
         world.cutOff(leader, others === "its cluster" ? undefined : partition);
         await jobs.push("x");

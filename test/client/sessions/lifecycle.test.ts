@@ -5,7 +5,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { connect, session, VirtualClock } from "../../../src/index.ts";
+import { bytes, connect, session, VirtualClock } from "../../../src/index.ts";
 import { kindDefaults } from "../../../src/machines/sessions/kinds.ts";
 import { assertAscending, refusal, textOf } from "../../support/checks.ts";
 import { TestNode } from "../test-node.ts";
@@ -14,7 +14,7 @@ import { request, TestServer } from "../../server/test-server.ts";
 import { LossyProxy } from "../lossy-proxy.ts";
 import { Place } from "../place.ts";
 
-const theme = session("theme", { delay: "5s", spread: 0, maxBytes: 100 });
+const theme = session("theme", { record: bytes(), delay: "5s", spread: 0, maxBytes: 100 });
 const sessions = [theme];
 
 /** Extracts the session id and epoch from a RESP reply. */
@@ -245,7 +245,7 @@ suite("sessions across restarts", () => {
 
   test("concurrent appends are stored in call order", async () => {
     using place = new Place();
-    const big = session("big", { maxBytes: 1_000_000 });
+    const big = session("big", { record: bytes(), maxBytes: 1_000_000 });
     const numbers = Array.from({ length: 500 }, (_, i) => String(i));
     let id = "";
     {

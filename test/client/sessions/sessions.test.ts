@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { suite, test } from "node:test";
 import { z } from "zod";
 import type { TrubaError } from "../../../src/base/errors.ts";
-import { session } from "../../../src/client/definitions.ts";
+import { bytes, session } from "../../../src/client/definitions.ts";
 import { pluck, until } from "../../support/checks.ts";
 import { suiteWorld, ways } from "../ways.ts";
 
@@ -17,7 +17,7 @@ const handled = kindOf("handled");
 const failing = kindOf("failing", 3);
 const timed = kindOf("timed");
 const silent = session("silent", { record: step, silence: "1s" });
-const raw = session("raw", { delay: 0, spread: 0 });
+const raw = session("raw", { record: bytes(), delay: 0, spread: 0 });
 const kinds = [plain, abandoned, handled, failing, timed, silent, raw];
 const quick = { first: "1ms", max: "5ms" } as const;
 

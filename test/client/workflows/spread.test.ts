@@ -59,7 +59,7 @@ suite("a workflow in a spread cluster", () => {
         runs.work(quiet, async (ctx) => {
           await ctx.step("before", ({ emit }) => emit("before"));
           const result = await ctx.task("t", tasks.name, "question");
-          await ctx.step("after", ({ emit }) => emit(Buffer.from(result).toString()));
+          await ctx.step("after", ({ emit }) => emit(result));
         });
         await runs.start(undefined, { id });
         const values: unknown[] = [];

@@ -37,7 +37,9 @@ export function laterCode(ran: string[]): Record<(typeof laterIds)[number], Work
       await payAll(run, failing("busy", 3, new Error("busy"))),
       await run.map("outer", [1, 2], (ctx, n) =>
         ctx.map("inner", [n], async (item) => [
-          await item.task("ask", "questions", `"${n}"`).then(({ length }) => length),
+          await item
+            .task("ask", "questions", `"${n}"`)
+            .then((result) => (result as Uint8Array).length),
           await item.child("part", "part", false),
           await item.sleep("1s").then(() => item.now()),
           item.uuid(),

@@ -44,7 +44,7 @@ export function outageCode(ran: string[]): Record<(typeof outageIds)[number], Wo
         return name;
       }),
       await run.map("ask", people, (ctx) =>
-        ctx.task("bytes", "bytes", "é").then(({ length }) => length),
+        ctx.task("bytes", "bytes", "é").then((result) => (result as Uint8Array).length),
       ),
     ],
     "signalled-item": (run) =>

@@ -70,7 +70,7 @@ export function sampleCode(ran: string[]): WorkflowFunction {
   const queued: WorkflowFunction = async (ctx) => [
     await ctx.task("ask", questions, "7"),
     await ctx.task("ask", questions, "bad").catch(({ code }) => code),
-    [...(await ctx.task("bytes", "bytes", "é"))],
+    [...((await ctx.task("bytes", "bytes", "é")) as Uint8Array)],
     await ctx.step("quote", work("quote")),
     await ctx.waitFor("approved"),
     ctx.uuid(),

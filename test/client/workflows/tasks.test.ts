@@ -4,6 +4,7 @@ import { suite, test } from "node:test";
 import * as z from "zod";
 import { must } from "../../../src/base/assert.ts";
 import {
+  bytes,
   FatalError,
   json,
   queue,
@@ -30,6 +31,14 @@ const askThree: WorkflowFunction = (ctx) =>
       ctx.task("ask", calls, `p${priority}`, { priority, group: `g${priority}` }),
     ),
   );
+
+const countResults: WorkflowFunction = async (ctx) => {
+  const all = await Promise.all(Array.from({ length: 24 }, () => ctx.task("t", "default", "")));
+  return [
+    all.filter((result) => result !== undefined).length,
+    await ctx.task("ok", "default", "ok"),
+  ];
+};
 
 const factsOf = (error: Error & { code: string; status?: number }) => [
   [FatalError, TimeoutError, TrubaError].findIndex((type) => error instanceof type),
@@ -150,12 +159,13 @@ suite("the tasks of a run", () => {
     ]);
   });
 
-  test("results are bytes without a schema, and a bad result fails only its own call", async () => {
+  test("results keep their bytes with the schema bytes(), and a bad result fails only its own call", async () => {
     await using w = await withQueue();
+    const asBytes = queue(calls.name, { result: bytes() });
     const results = [Buffer.from("\ufeffé"), Buffer.of(255, 0), Buffer.alloc(500_000), undefined];
     await w.deploy(async (ctx) => {
-      const raw = results.map(() => ctx.task("raw", calls.name, "q"));
-      const bad = [calls, calls, calls, queue(calls.name)].map((target) =>
+      const raw = results.map(() => ctx.task("raw", asBytes, "q"));
+      const bad = [calls, calls, calls, asBytes].map((target) =>
         ctx.task<string, unknown>("bad", target, "q").catch(({ code }: { code: string }) => code),
       );
       const all = await Promise.all([...raw, ...bad]);
@@ -171,15 +181,74 @@ suite("the tasks of a run", () => {
       undefined,
       Buffer.alloc(2 ** 20, 255),
     ].entries())
-      await handed[at]?.ack(result === undefined ? {} : { result });
+      await handed[at]?.ack({ result });
     await w.after("1s");
     assert.deepEqual(w.ran, [
-      ...results.map((bytes) => new Uint8Array(bytes ?? [])),
+      ...results.map((result) => new Uint8Array(result ?? [])),
       "BADVALUE",
       "BADVALUE",
       "BADVALUE",
       "TOOLARGE",
     ]);
+  });
+
+  const returned = [
+    false,
+    "12 mails",
+    null,
+    { at: new Date(0) },
+    undefined,
+    new Map(),
+    1n,
+    "x".repeat(2e6),
+  ];
+  const received = [
+    false,
+    "12 mails",
+    null,
+    { at: new Date(0).toJSON() },
+    ...Array.from({ length: 4 }),
+  ];
+  for (const how of ["a handler", "a batch", "ack"])
+    test(`without a schema, the result of ${how} arrives as JSON, or as undefined`, async () => {
+      await using w = await workshop();
+      const tasks = w.db.queue("default", { schema: json<number>() });
+      const count = how === "ack" ? 5 : returned.length;
+      await w.deploy(
+        async (ctx) => {
+          const all = await Promise.all(
+            Array.from({ length: count }, (_, at) => ctx.task("t", "default", at)),
+          );
+          await ctx.sleep(1);
+          w.ran.push(...all);
+        },
+        { cacheRuns: 0 },
+      );
+      await w.start();
+      if (how === "a handler") tasks.work(({ value }) => returned[value]);
+      else if (how === "ack") tasks.work((task) => task.ack({ result: returned[task.value] }));
+      else tasks.workBatches({ size: count }, (all) => all.map(({ value }) => returned[value]));
+      assert.equal((await w.after("1m")).state, "done");
+      assert.deepEqual(w.ran, received.slice(0, count));
+    });
+
+  test("without a schema, a handler's text stays text even if it looks like a number", async () => {
+    await using w = await workshop();
+    w.db.queue("default").work(() => "12");
+    await w.deploy((ctx) => ctx.task("t", "default", ""));
+    assert.equal((await w.start()).result, "12");
+  });
+
+  test("large results without a schema fill neither the history nor the run's pending replies", async () => {
+    await using w = await workshop();
+    await w.deploy(countResults);
+    await w.start();
+    await w.deploy();
+    w.db.queue("default").work((task) => task.text() === "ok" || "x".repeat(900_000));
+    await w.after("1m");
+    await w.deploy(countResults);
+    const { state, result } = await w.after("1m");
+    assert.deepEqual([state, result], ["done", [2, true]]);
   });
 
   test("a task that is left at a restart goes on, and its reply does not reach the next call", async () => {

@@ -25,7 +25,7 @@ export async function tour({ listens = true } = {}) {
 
   const alone = await open(data);
   await assert.rejects(open(data), { code: "DATALOCKED" });
-  assert.equal((await alone.records().get("large")).value[0], 69);
+  assert.equal((await alone.records().get("large")).bytes()[0], 69);
   assert.equal((await alone.document("plan").get()).value.steps, 1);
   await work(alone);
   if (listens) await listen(alone);
@@ -44,7 +44,7 @@ async function work(db) {
   await jobs.schedules.create("yearly", "late", { cron: "0 0 1 1 *" });
   const seen = new Promise((resolve) => {
     tenant.run("worker", () =>
-      jobs.work((task) => resolve(`${tenant.getStore()} ${task.value.length}`)),
+      jobs.work((task) => resolve(`${tenant.getStore()} ${task.bytes().length}`)),
     );
   });
   await tenant.run("request", () => jobs.push(Buffer.alloc(50_000), { at: new Date() }));

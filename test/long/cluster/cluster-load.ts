@@ -134,7 +134,7 @@ export class ClusterLoad implements AsyncDisposable {
       set: async (key, value) => {
         await db.records().set(key, value);
       },
-      get: async (key) => Buffer.from((await db.records().get(key))?.value ?? "nil").toString(),
+      get: async (key) => (await db.records().get(key))?.text() ?? "nil",
       [Symbol.dispose]() {},
     };
     this.#loops.push(

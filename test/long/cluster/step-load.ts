@@ -1,11 +1,12 @@
 /** Generates sessions, records and document changes through the library. Each must apply once. */
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
+import { text as asText } from "../../../src/client/definitions.ts";
 import { must } from "../../../src/base/assert.ts";
 import { connect as connectHttp } from "../../../src/client/http/connect-http.ts";
 import { connect } from "../../../src/embedded/connect.ts";
 import type { Truba } from "../../../src/client/truba.ts";
-import { eventually, textOf } from "../../support/checks.ts";
+import { eventually } from "../../support/checks.ts";
 import type { ProcessCluster } from "../../support/processes/cluster.ts";
 
 export class StepLoad implements AsyncDisposable {
@@ -52,7 +53,7 @@ export class StepLoad implements AsyncDisposable {
     assert.deepEqual(this.#errors, []);
     const { sessions, records, changes } = this.#done;
     const db = must(this.#libraries[0]);
-    for (const word of records) assert.equal(textOf((await db.records().get(word))?.value), word);
+    for (const word of records) assert.equal((await db.records().get(word))?.text(), word);
     let found: string[] = [];
     const areFinished = async (): Promise<boolean> => {
       found = await this.#sessions(db);
@@ -80,10 +81,10 @@ export class StepLoad implements AsyncDisposable {
     const texts: string[] = [];
     for (let after: string | undefined; ;) {
       const page = await db
-        .sessions("steps")
+        .sessions("steps", { record: asText() })
         .list({ steps: true, count: 500, ...(after && { after }) });
       if (page.length === 0) return texts;
-      texts.push(...page.map(({ records }) => records.map(textOf).join(" ")));
+      texts.push(...page.map(({ records }) => records.join(" ")));
       after = page.at(-1)?.session;
     }
   }

@@ -62,7 +62,7 @@ class Load {
       await db.atomic((group) => {
         for (const task of tasks) {
           group.ack(task);
-          group.queue(queue(`{${tag}}done`)).push(Buffer.from(task.value).toString().trim());
+          group.queue(queue(`{${tag}}done`)).push(task.text().trim());
         }
       });
     };

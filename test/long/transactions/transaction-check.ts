@@ -1,5 +1,6 @@
 /** Compares the tasks and sessions of transaction-rounds.ts with the application's table. */
 import assert from "node:assert/strict";
+import { bytes as asBytes } from "../../../src/client/definitions.ts";
 import { must } from "../../../src/base/assert.ts";
 import type { Truba } from "../../../src/index.ts";
 import { lateQueue, plainQueues, planOf, sessionKind, smallQueue } from "./planned-transactions.ts";
@@ -66,13 +67,13 @@ async function readTasks(db: Truba): Promise<string[]> {
     const before = found.length;
     for (let after: number | undefined = 0; after !== undefined;) {
       const tasks: Peeked = await db.queue(name).peek({ state: "waiting", count: 100, after });
-      for (const { value } of tasks) add(name === movedQueue ? smallQueue : name, value);
+      for (const task of tasks) add(name === movedQueue ? smallQueue : name, task.bytes());
       after = tasks.at(-1)?.task;
     }
     const all = { waiting: found.length - before, delayed: 0, leased: 0, dead: 0 };
     assert.deepEqual({ ...(await db.queue(name).count()) }, all, `the counts of ${name}`);
   }
-  const sessions = db.sessions(sessionKind);
+  const sessions = db.sessions(sessionKind, { record: asBytes() });
   let page = await sessions.list({ steps: true });
   while (page.length > 0) {
     for (const { records } of page) add(sessionKind, Buffer.concat(records));
@@ -81,4 +82,4 @@ async function readTasks(db: Truba): Promise<string[]> {
   return found;
 }
 
-type Peeked = readonly { readonly task: number; readonly value: Uint8Array }[];
+type Peeked = readonly { readonly task: number; bytes(): Uint8Array }[];

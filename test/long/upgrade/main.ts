@@ -215,8 +215,11 @@ async function addLargeValue(
       written.set(newKey, randomBytes(largeBytes));
       await db.records().set(newKey, must(written.get(newKey)));
     }
-    for (const [key, value] of written)
-      assert.ok(value.equals(must(await db.records().get(key)).value), `${key} at ${address}`);
+    for (const [key, value] of written) {
+      // The released library gives bytes.
+      const stored: unknown = must(await db.records().get(key)).value;
+      assert.ok(value.equals(stored as Uint8Array), `${key} at ${address}`);
+    }
   }
 }
 

@@ -45,12 +45,13 @@ async function pending(db: Truba) {
   const tasks = await db.queue("emails").peek({ state: "any", count: 1_000 });
   return tasks
     .filter(({ state }) => state === "waiting" || state === "delayed")
-    .map(({ expiresAtMs, value, ...rest }) => ({
-      ...rest,
+    .map((task) => ({
+      ...task,
+      expiresAtMs: 0,
       task: 0,
       pushedAtMs: 0,
-      value: createHash("sha256").update(value).digest("hex"),
-      expiresInDays: expiresAtMs && Math.round((expiresAtMs - Date.now()) / 86_400_000),
+      value: createHash("sha256").update(task.bytes()).digest("hex"),
+      expiresInDays: task.expiresAtMs && Math.round((task.expiresAtMs - Date.now()) / 86_400_000),
     }));
 }
 

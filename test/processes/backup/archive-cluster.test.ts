@@ -53,6 +53,6 @@ suite("the archive of a cluster", { skip: notBuilt }, () => {
     assert.equal(restore.code, 0, restore.stderr);
     await using db = await open(data);
     for (const key of ["first", "second"])
-      assert.equal(String((await db.records().get(key))?.value), "kept");
+      assert.equal((await db.records().get(key))?.text(), "kept");
   });
 });

@@ -34,7 +34,7 @@ async function output(words: string[], exitCode = 0): Promise<string> {
 
 async function assertData(db: Truba, value: string): Promise<void> {
   await assertAll(db, value);
-  assert.ok(large.equals(must((await db.queue("default").peek())[0]).value));
+  assert.ok(large.equals(must((await db.queue("default").peek())[0]).bytes()));
 }
 
 /** Returns a time at which the records are "old", and the pieces up to it. At the end they are "new". */

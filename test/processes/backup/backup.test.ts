@@ -69,8 +69,8 @@ async function fillNode({ address }: ServerProcess, tasks = 3): Promise<void> {
 async function assertFilled(db: Truba, { documents = true, tasks = 3 } = {}): Promise<void> {
   const jobs = db.queue("default");
   assert.deepEqual(await jobs.count(), { waiting: tasks, delayed: 0, leased: 0, dead: 0 });
-  assert.ok(large.equals((await jobs.peek())[0]?.value ?? Buffer.of()));
-  assert.equal(Buffer.from((await db.records().get("key"))?.value ?? "").toString(), "value");
+  assert.ok(large.equals((await jobs.peek())[0]?.bytes() ?? Buffer.of()));
+  assert.equal((await db.records().get("key"))?.text(), "value");
   if (documents) assert.deepEqual((await db.document("notes").get()).value, { a: 1 });
 }
 

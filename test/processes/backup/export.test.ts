@@ -117,7 +117,7 @@ suite("export and import", { skip: notBuilt, concurrency: 2 }, () => {
     await output("import - --data saved", saved);
     await using db = await open(join(folder.path, "saved"));
     for (const [at, value] of values.entries())
-      assert.deepEqual(Buffer.from(must(await db.records().get(`value:${at}`)).value), value);
+      assert.deepEqual(Buffer.from(must(await db.records().get(`value:${at}`)).bytes()), value);
     const mails = db.queue("mails");
     await mails.alter({ maxSize: null });
     assert.equal((await mails.push("again", { key: "sent" })).duplicate, true);

@@ -37,7 +37,7 @@ async function finish(data: string, plan: string): Promise<void> {
   assert.equal(fingerprint(data), before);
   await follow(done, /mv /);
   await using db = await open(data);
-  assert.equal(Buffer.from((await db.records().get("tiny"))?.value ?? "").toString(), "kept");
+  assert.equal((await db.records().get("tiny"))?.text(), "kept");
 }
 
 suite("the advice for a single node", { skip: notBuilt || missing("sh") }, () => {

@@ -39,7 +39,7 @@ suite("truba recover", { skip: notBuilt }, () => {
     await Promise.all([start(left, "n2", "new"), start(first, "n1"), start(other, "n3")]);
     await old.whole();
     await using db = await connect(first.address);
-    assert.equal(Buffer.from((await db.records().get("order"))?.value ?? "").toString(), "paid");
+    assert.equal((await db.records().get("order"))?.text(), "paid");
     await using heir = await connect(left.address);
     assert.deepEqual((await heir.document("notes").get()).value, { a: 1 });
   });

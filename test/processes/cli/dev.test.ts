@@ -32,7 +32,7 @@ suite("truba dev", { skip: notBuilt || noTerminal }, () => {
       await db.records().set("key", "v");
       process.kill(Number(pids[0]), "SIGKILL");
       await shows("npx truba serve --name node-1");
-      assert.equal(String((await db.records().get("key"))?.value), "v");
+      assert.equal((await db.records().get("key"))?.text(), "v");
     }
     terminal.type("\u0003");
     assert.equal(await terminal.ended(), 0, terminal.output);

@@ -160,7 +160,7 @@ describe("the shell", { skip: notBuilt, concurrency: 2 }, () => {
     writeFileSync(file, '\ufeff{"a":1}\r\n \r\n"я"\r\n');
     await succeeds(`queue pushmany lines --file ${file}`);
     assert.deepEqual(
-      (await db.queue("lines").peek()).map(({ value }) => String(value)),
+      (await db.queue("lines").peek()).map((task) => task.text()),
       ['{"a":1}', '"я"'],
     );
   });

@@ -138,7 +138,7 @@ suite("queues in the console", { skip: notBuilt || noChromium }, () => {
     await ui.submit("Push", { Delay: "1h" });
     await ui.reports("Pushed task");
     const pushed = must((await db.queue("{shop}orders").peek({ state: "delayed" }))[0]);
-    assert.equal(new TextDecoder().decode(pushed.value), "größe 🍐");
+    assert.equal(pushed.text(), "größe 🍐");
     assert.equal(pushed.priority, 9_007_199_254_740_993n);
 
     const { task } = pushed;

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { bytes as asBytes } from "../../../src/client/definitions.ts";
 import {
   FatalError,
   json,
@@ -255,7 +256,7 @@ suite(
 
     test("retries a dead session, signals it and removes it", async () => {
       const { db, ui } = shared;
-      const carts = db.sessions(kind("cart", { repeats: 1 }));
+      const carts = db.sessions(kind("cart", { repeats: 1, record: asBytes() }));
       await carts.create();
       const session = await carts.start(markup, { after: 0 });
       {
@@ -296,7 +297,7 @@ suite(
       await ui.visit("schedules");
       await ui.button("Run now: nightly").click();
       await ui.reports(/Pushed task \d+ to reports/);
-      assert.equal(text((await reports.peek())[0]?.value), "sales");
+      assert.equal((await reports.peek())[0]?.text(), "sales");
       await ui.button("Run now: nightly").click();
       await ui.reports("QUEUEFULL");
       await ui.button("Pause: nightly").click();
@@ -363,7 +364,7 @@ suite(
       await ui.button("Edit").click();
       await ui.submit("Save");
       await ui.reports("Saved the record lines.");
-      assert.equal(text((await records.get("lines"))?.value), "a\r\nb");
+      assert.equal((await records.get("lines"))?.text(), "a\r\nb");
     });
   },
 );

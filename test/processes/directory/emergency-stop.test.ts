@@ -108,7 +108,7 @@ suiteWithShim("an emergency stop of an embedded node", (shim) => {
     await assert.rejects(fetch(`${url}/health/live`));
     await db.close();
     await again.listen({ port });
-    assert.equal(Buffer.from(must(await again.records().get("key")).value).toString(), "kept");
+    assert.equal(must(await again.records().get("key")).text(), "kept");
   });
 
   test("ends every worker, iterator and waiting call with the cause", async (t) => {
@@ -162,7 +162,7 @@ suiteWithShim("an emergency stop of an embedded node", (shim) => {
     using folder = new FailingFolder(t, shim);
     await using db = await open(folder.path, { shared: true, timeout: "1s" });
     const handled: string[] = [];
-    db.queue("default").work({}, ({ value }) => void handled.push(Buffer.from(value).toString()));
+    db.queue("default").work({}, (task) => void handled.push(task.text()));
     await using patient = await open(folder.path, { shared: "client" });
     folder.failSyncs();
     await refusal(db.records().set("key", "1"));

@@ -5,6 +5,7 @@ import { once } from "node:events";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { suite, test } from "node:test";
+import { text as asText } from "../../../src/client/definitions.ts";
 import { randomBelow } from "../../../src/base/random.ts";
 import { SeededRandom } from "../../../src/base/seeded-random.ts";
 import { TrubaError } from "../../../src/base/errors.ts";
@@ -70,17 +71,15 @@ function ifMade<T>(found: Promise<readonly T[]>): Promise<readonly T[]> {
 async function textsOf(db: Truba, queue: string): Promise<string[]> {
   const tasks = await ifMade(db.queue(queue).peek({ count: 1_000 }));
   assert.ok(tasks.length <= ordersCount, `${tasks.length} tasks in ${queue}`);
-  return tasks.map(({ value }) => Buffer.from(value).toString());
+  return tasks.map((task) => task.text());
 }
 
 /** Returns the keys of the orders that have a session with the step "ordered". */
 async function orderedOf(db: Truba): Promise<Set<string>> {
-  const sessions = db.sessions("shipment");
+  const sessions = db.sessions("shipment", { record: asText() });
   const found = new Set<string>();
   for (const { session } of await ifMade(sessions.list({ count: 1_000 }))) {
-    const [title = "", ...steps] = (await sessions.get(session)).records.map((record) =>
-      Buffer.from(record).toString(),
-    );
+    const [title = "", ...steps] = (await sessions.get(session)).records;
     if (steps.includes("ordered")) found.add(title.replace("order ", ""));
   }
   return found;

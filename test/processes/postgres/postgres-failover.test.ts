@@ -9,7 +9,7 @@ import { batch, codeOf, textsOf } from "../../contract/shared-log.ts";
 import { freshLog, instance, databaseOf } from "../../support/postgres/instances.ts";
 import { PostgresServer, noPostgres, urlOf } from "../../support/postgres/postgres-server.ts";
 import { playRounds } from "../../long/postgres/postgres-rounds.ts";
-import { eventually, textOf } from "../../support/checks.ts";
+import { eventually } from "../../support/checks.ts";
 import { notBuilt } from "../../support/processes/program.ts";
 
 const waiters = "FROM pg_stat_activity WHERE wait_event = 'SyncRep'";
@@ -67,7 +67,7 @@ suite("PostgreSQL failovers", { skip: noPostgres, concurrency: true }, () => {
     await a.db.queue("default").push("new");
     const tasks = await b.db.queue("default").popMany(10);
     assert.deepEqual(
-      tasks.map(({ value }) => textOf(value)),
+      tasks.map((task) => task.text()),
       ["kept", "new"],
     );
     await eventually(() => must(a.node.partitions[0]).digest === must(b.node.partitions[0]).digest);

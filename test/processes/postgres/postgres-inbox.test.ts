@@ -5,7 +5,15 @@ import { join } from "node:path";
 import { after, before, suite, test } from "node:test";
 import { Pool } from "pg";
 import { silentLogger } from "../../../src/base/logger.ts";
-import { type Truba, connect, json, open, queue, session } from "../../../src/index.ts";
+import {
+  type Truba,
+  connect,
+  json,
+  open,
+  queue,
+  session,
+  text as asText,
+} from "../../../src/index.ts";
 import { inboxWarnings } from "../../../src/server/status/database-status.ts";
 import { eventually } from "../../support/checks.ts";
 import { ExampleFolder, examplesOf } from "../../support/docs/docs-examples.ts";
@@ -27,7 +35,7 @@ import { TemporaryDirectory } from "../../support/resources.ts";
 /** The payloads of a queue's tasks in this state, in order. */
 async function texts(db: Truba, name: string, state?: "delayed"): Promise<string[]> {
   const tasks = await db.queue(name).peek({ count: 1_000, ...(state && { state }) });
-  return tasks.map(({ value }) => Buffer.from(value).toString());
+  return tasks.map((task) => task.text());
 }
 
 suite("a push with tx", { skip: noPostgres, concurrency: 4 }, () => {
@@ -174,7 +182,7 @@ suite("a push with tx", { skip: noPostgres, concurrency: 4 }, () => {
     await untilRows(it.log, 0);
     const waiting = await jobs.peek({ state: "waiting", count: 10 });
     assert.deepEqual(
-      waiting.map(({ value, priority, group }) => [Buffer.from(value).toString(), priority, group]),
+      waiting.map((task) => [task.text(), task.priority, task.group]),
       [
         ["low", lowest, "g\0é"],
         ["sql é", lowest, "h"],
@@ -242,7 +250,7 @@ suite("a push with tx", { skip: noPostgres, concurrency: 4 }, () => {
 
   test("a session that is started with tx reaches its handler", async () => {
     await using it = await started();
-    const orders = it.db.sessions(session("orders"));
+    const orders = it.db.sessions(session("orders", { record: asText() }));
     await orders.create();
     await committed(server, async (tx) => {
       await orders.start("order 7", { tx, tag: "shop" });
@@ -250,7 +258,7 @@ suite("a push with tx", { skip: noPostgres, concurrency: 4 }, () => {
     });
     const seen: string[][] = [];
     await using _ = orders.handle(({ records }) => {
-      seen.push(records.map((record) => Buffer.from(record).toString()));
+      seen.push([...records]);
       return { delete: true };
     });
     await eventually(
@@ -492,7 +500,7 @@ suite("a push with tx", { skip: noPostgres, concurrency: 4 }, () => {
     });
     await untilRows(it.log, 8, "error LIKE 'QUEUEFULL %'");
     const done: number[] = [];
-    await using _ = small.work(({ value }) => void done.push(Number(Buffer.from(value))));
+    await using _ = small.work((task) => void done.push(Number(task.text())));
     await untilRows(it.log, 1);
     await eventually(
       () => done.length === 12,

@@ -49,7 +49,7 @@ async function remove({ db }: Instance, numbers: readonly number[]): Promise<voi
 async function assertValues({ db }: Instance, numbers: readonly number[]): Promise<void> {
   const found = await Promise.all(numbers.map((number) => db.records().get(`k${number}`)));
   for (const [at, number] of numbers.entries())
-    assert.ok(valueOf(number, valueBytes).equals(must(found[at]).value), `record ${number}`);
+    assert.ok(valueOf(number, valueBytes).equals(must(found[at]).bytes()), `record ${number}`);
 }
 
 describe("values in PostgreSQL", { skip: noPostgres }, () => {
@@ -202,7 +202,7 @@ describe("values in PostgreSQL", { skip: noPostgres }, () => {
       await using second = await instance(log);
       assert.equal(second.node.values.status.liveBytes, 12_000);
       for (const payload of payloads)
-        assert.ok(payload.equals(must(await second.db.queue("default").pop()).value));
+        assert.ok(payload.equals(must(await second.db.queue("default").pop()).bytes()));
     }),
   );
 

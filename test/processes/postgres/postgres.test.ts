@@ -13,7 +13,7 @@ import { LossyProxy } from "../../client/lossy-proxy.ts";
 import { inboxContract } from "../../contract/inbox.ts";
 import { ask, logDatabaseContract, shop } from "../../contract/log-database.ts";
 import { batch } from "../../contract/shared-log.ts";
-import { eventually, textOf } from "../../support/checks.ts";
+import { eventually } from "../../support/checks.ts";
 import { inboxUnderTest } from "../../support/postgres/inbox-under-test.ts";
 import {
   type Instance,
@@ -128,7 +128,7 @@ suite("the log on PostgreSQL", { skip: noPostgres }, () => {
       const held = must(await tasksOf(b).pop({ lease: "1h" }));
       clock.pause();
       try {
-        assert.equal(textOf(must(await tasksOf(a).pop({ wait: "30s" })).value), "held");
+        assert.equal(must(await tasksOf(a).pop({ wait: "30s" })).text(), "held");
         await checkpoint(a, log);
         await checkpoint(a, log);
       } finally {
@@ -168,7 +168,7 @@ suite("the log on PostgreSQL", { skip: noPostgres }, () => {
       );
       await using a = await instance({ url: server.url, schema: "format_1" });
       await tasksOf(a).push("new");
-      const texts = (await tasksOf(a).popMany(10)).map(({ value }) => textOf(value));
+      const texts = (await tasksOf(a).popMany(10)).map((task) => task.text());
       assert.deepEqual(texts, ["in a base run", "in a delta", "in an entry", "new"]);
     });
 
@@ -184,7 +184,7 @@ suite("the log on PostgreSQL", { skip: noPostgres }, () => {
       await tasksOf(a).push("held");
       const held = must(await tasksOf(a).pop({ lease: "10m" }));
       await tasksOf(b).push("later", { delay: "100ms" });
-      assert.equal(textOf(must(await tasksOf(a).pop({ wait: "30s" })).value), "later");
+      assert.equal(must(await tasksOf(a).pop({ wait: "30s" })).text(), "later");
       await held.ack();
       assert.ok(must(a.node.partitions[0]).timestamp <= Date.now());
     });
@@ -232,7 +232,7 @@ suite("the log on PostgreSQL", { skip: noPostgres }, () => {
         await using b = await instance(log);
         const popped = tasksOf(b).pop({ wait: "30s" });
         await checkpoint(a, log);
-        assert.equal(textOf(must(await popped).value), "a task");
+        assert.equal(must(await popped).text(), "a task");
         assert.equal(b.node.cluster.database?.notifies, false);
         assert.doesNotMatch([...a.said, ...b.said].join("\n"), /again|retr(y|ied)/);
       },
@@ -246,7 +246,7 @@ suite("the log on PostgreSQL", { skip: noPostgres }, () => {
       await a.db.atomic((group) => {
         for (let i = 0; i < 3; i++) group.queue("default").push(value);
       });
-      for (let i = 0; i < 3; i++) assert.ok(value.equals(must(await tasksOf(b).pop()).value));
+      for (let i = 0; i < 3; i++) assert.ok(value.equals(must(await tasksOf(b).pop()).bytes()));
     });
 
     test("P7: a damaged entry stops the node that reads it", async () => {

@@ -24,7 +24,7 @@ test("each due time fires once, although the leader and then all nodes are kille
   await Promise.all(cluster.nodes.map((node) => node.start()));
   await firesAgain();
   const tasks = await queue.peek({ count: 1_000 });
-  const times = tasks.map(({ value }) => Date.parse(Buffer.from(value).toString()));
+  const times = tasks.map((task) => Date.parse(task.text()));
   const gaps = times.slice(1).map((timeMs, i) => timeMs - (times[i] ?? 0));
   assert.deepEqual(new Set(gaps), new Set([1_000]));
 });

@@ -96,8 +96,7 @@ suite("P4: sessions whose handler fails in every way", () => {
     const effects = db.records();
     const counts = new Map<string, number>();
     for (const { id } of stored) {
-      const value = (await effects.get(effectKey(id)))?.value;
-      const count = value === undefined ? "never" : Buffer.from(value).toString();
+      const count = (await effects.get(effectKey(id)))?.text() ?? "never";
       counts.set(count, (counts.get(count) ?? 0) + 1);
     }
     assert.deepEqual([...counts], [["1", sessionsCount]]);

@@ -169,6 +169,6 @@ export async function assertLifecycle(deployment: Deployment): Promise<void> {
 
 export async function assertOrderKept(node: DeployedNode): Promise<void> {
   await using db = await node.connect();
-  assert.equal(Buffer.from((await db.records().get("order"))?.value ?? "").toString(), "paid");
+  assert.equal((await db.records().get("order"))?.text(), "paid");
   await db.records().set("invoice", "sent");
 }

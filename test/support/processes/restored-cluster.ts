@@ -16,8 +16,7 @@ export async function setAll(db: Truba, value: string): Promise<void> {
 }
 
 export async function assertAll(db: Truba, value: string): Promise<void> {
-  for (const key of keys)
-    assert.equal(Buffer.from((await db.records().get(key))?.value ?? "").toString(), value, key);
+  for (const key of keys) assert.equal((await db.records().get(key))?.text(), value, key);
   assert.equal((await db.queue("default").count()).waiting, 1);
   const notes = db.document("notes");
   const hasDocument = async () => (await notes.get()).value !== undefined;

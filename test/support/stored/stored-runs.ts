@@ -75,6 +75,8 @@ const wait = (ctx: WorkflowContext) => ctx.waitFor("go");
 /** It is large enough to stay on disk. */
 const largeResult = "large é ".repeat(100);
 const answersOf = (id: string): string => `${id}-answers`;
+/** A release before 0.9.0 has recorded bytes. */
+const answerText = (result: unknown): string => Buffer.from(result as string).toString();
 /** The id of the run that is before the stored one in its group. It is not read back. */
 export const aheadOf = (id: string): string => `{${id}}ahead`;
 
@@ -281,7 +283,7 @@ export const situations: Readonly<Record<string, Situation>> = {
     async middle(ctx) {
       const answers = [];
       for (const question of ["answered", "open"])
-        answers.push(Buffer.from(await ctx.task(question, answersOf(ctx.id), question)).toString());
+        answers.push(answerText(await ctx.task(question, answersOf(ctx.id), question)));
       return answers;
     },
     async withWorker(_runs, id, db) {
@@ -478,7 +480,7 @@ export const situations: Readonly<Record<string, Situation>> = {
         ctx.atomic("entry", (group) => group.records().set(`${name} of ${run.id}`, work(name)())),
       );
       return run.map("ask", people, async (ctx, name) =>
-        Buffer.from(await ctx.task("ask", answersOf(`${run.id}-batch`), name)).toString(),
+        answerText(await ctx.task("ask", answersOf(`${run.id}-batch`), name)),
       );
     },
     state: "waiting",

@@ -148,8 +148,9 @@ test("a dead task fails the run, and is pushed again with its key; a declined on
   await using w = await service(workflow("w"));
   const queue = w.db.queue("bank", { maxDeliveries: 2 });
   await queue.create();
-  queue.work({ onError() {} }, ({ value, deliveries, idempotencyKey }) => {
-    if (Buffer.from(value).toString() === "charge")
+  queue.work({ onError() {} }, (task) => {
+    const { deliveries, idempotencyKey } = task;
+    if (task.text() === "charge")
       return void w.request({ key: idempotencyKey ?? "", attempt: deliveries });
     throw deliveries === 1 ? new Error("503") : new FatalError("declined");
   });

@@ -179,7 +179,7 @@ suite("going back to a step", () => {
     test(`going back to a scope keeps a ${is} of a shared name that preceded its first outcome`, async () => {
       await using w = await workshop();
       await w.db.queue("q").create();
-      w.db.queue("q").work(({ value }) => void w.ran.push(String(value)));
+      w.db.queue("q").work((task) => void w.ran.push(task.text()));
       await w.deploy(async (run) => {
         const pay = (name: string, ms: number) =>
           run.scope(name, async (ctx) => {

@@ -259,8 +259,8 @@ test("a reopened item waits for the task of a later one, also if it had a task b
   await using w = await bankWorkshop();
   const queue = w.db.queue("q");
   await queue.create();
-  queue.work({ concurrency: 9 }, async ({ value }) => {
-    const [name, ms] = Buffer.from(value).toString().split(" ");
+  queue.work({ concurrency: 9 }, async (task) => {
+    const [name, ms] = task.text().split(" ");
     w.ran.push(name);
     await w.pause(Number(ms));
     w.ran.push(`${name} ends`);

@@ -101,9 +101,9 @@ test("the stop of one scope does not cancel the finished task that only has kept
   await using w = await bankWorkshop();
   const order = ["bob", "di", "ann", "cy"];
   await w.db.queue("q").create();
-  w.db.queue("q").work({ concurrency: 4, onError() {} }, async ({ value }) => {
-    await w.pause(2_000 + 100 * order.indexOf(String(value)));
-    w.ran.push(String(value));
+  w.db.queue("q").work({ concurrency: 4, onError() {} }, async (task) => {
+    await w.pause(2_000 + 100 * order.indexOf(task.text()));
+    w.ran.push(task.text());
   });
   await w.deploy(async (run) => {
     await run.step("load", () => {});
@@ -172,8 +172,8 @@ async function afterOverlappingRollbacks(failed: readonly string[]) {
   const w = await bankWorkshop();
   const queue = w.db.queue("q", { maxDeliveries: 1 });
   await queue.create();
-  queue.work({ onError() {} }, ({ value }) => {
-    if (failed.includes(Buffer.from(value).toString())) throw new Error("503");
+  queue.work({ onError() {} }, (task) => {
+    if (failed.includes(task.text())) throw new Error("503");
   });
   await w.deploy(async (ctx) => {
     const rollBack = async () => await ctx.rollback();

@@ -368,8 +368,7 @@ suite("a plain retry", () => {
         .queue("q")
         .work(
           { onError() {} },
-          ({ value, idempotencyKey = "" }) =>
-            void w.bank.transfer(Number(Buffer.from(value).toString()), idempotencyKey),
+          (task) => void w.bank.transfer(Number(task.text()), task.idempotencyKey ?? ""),
         );
       await w.deploy((ctx, input) =>
         typeof input === "number"

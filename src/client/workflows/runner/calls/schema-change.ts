@@ -4,11 +4,10 @@
  */
 import { isDate } from "../../../../base/realm.ts";
 import type { SchemaChange } from "../../../../protocol/workflow-history.ts";
+import { isPlain, type Members, own } from "../../../output-comparison.ts";
 import { parsed, type WorkflowValue } from "../../definition.ts";
 
 export type Schema = Pick<WorkflowValue, "hasSchema" | "check">;
-
-type Members = Readonly<Record<string, unknown>>;
 
 /** Parts that nest deeper, as a cycle does, are not stored. */
 const depthMax = 64;
@@ -102,16 +101,4 @@ function isStorable(value: unknown): boolean {
     Number.isFinite(value) ||
     ["undefined", "string", "boolean"].includes(typeof value)
   );
-}
-
-/** Also true for the plain objects of another realm. */
-function isPlain(value: unknown): value is Members {
-  if (typeof value !== "object" || value === null) return false;
-  const prototype: unknown = Object.getPrototypeOf(value);
-  return prototype === null || Object.getPrototypeOf(prototype) === null;
-}
-
-function own(value: unknown, name: string): unknown {
-  const isOwn = typeof value === "object" && value !== null && Object.hasOwn(value, name);
-  return isOwn ? (value as Members)[name] : undefined;
 }

@@ -2,6 +2,7 @@
 import { must } from "../../../../base/assert.ts";
 import { TrubaError } from "../../../../base/errors.ts";
 import { present, without } from "../../../../base/present.ts";
+import { parseJson } from "../../../../patch/json-text.ts";
 import { unstoredResult } from "../../../../protocol/reason.ts";
 import type { RequestOf } from "../../../../protocol/verbs/requests.ts";
 import type {
@@ -15,7 +16,7 @@ import type {
 import type { RunSignal } from "../../../../protocol/verbs/workflow-fields.ts";
 import type { Caller } from "../../../caller.ts";
 import { isOfFatalError } from "../../../error-traits.ts";
-import { jsonOf } from "../../../values.ts";
+import { jsonOf, jsonOrText, textOf } from "../../../values.ts";
 import { payloadOfTask } from "./call-inputs.ts";
 import type { Call } from "./call-tree.ts";
 import { callText, type TaskAsk } from "./asks.ts";
@@ -87,17 +88,20 @@ export function hasUsedUpDeliveries(reply: TaskReply): boolean {
 }
 
 /** An unusable result is the task's error: its handler is at fault, and a retry pushes it again. */
-export async function outcomeOfReply(call: Call<TaskAsk>, reply: TaskReply): Promise<TaskOutcome> {
+export async function outcomeOfReply(
+  call: Call<TaskAsk>,
+  reply: TaskReply,
+  hasSpace: (bytes: number) => boolean,
+): Promise<TaskOutcome> {
   const { state, result, encoding = "utf8", stack, traitsJson, hadNoEffect } = reply;
   const of = `the result of ${callText(call)}`;
   const schema = schemaOf(call);
   try {
     if (state !== "done") throw new TrubaError("TASKFAILED", failureText(reply, call));
-    const stored = !schema.hasSchema
-      ? result
-      : result === undefined
-        ? undefined
-        : jsonOf(Buffer.from(result, encoding), of);
+    const bytes = result === undefined ? result : Buffer.from(result, encoding);
+    if (call.definition.results === undefined)
+      return { event: "done", value: bytes && unaskedResult(bytes, hasSpace) };
+    const stored = schema.hasSchema ? bytes && jsonOf(bytes, of) : result;
     const value = JSON.stringify(stored) as string | undefined;
     checkValueSize(value, of);
     if (!schema.hasSchema) return { event: "done", value, encoding };
@@ -115,6 +119,22 @@ export async function outcomeOfReply(call: Call<TaskAsk>, reply: TaskReply): Pro
   }
 }
 
+/** Without a `result` schema the code may not even read the result, so it never fails the run. */
+function unaskedResult(
+  bytes: Uint8Array,
+  hasSpace: (bytes: number) => boolean,
+): string | undefined {
+  try {
+    // `ack` stores text as it is.
+    const value = JSON.stringify(jsonOrText(textOf(bytes)));
+    checkValueSize(value, "the result");
+    parseJson(`[[[[${value}]]]]`, "the result");
+    return hasSpace(Buffer.byteLength(value)) ? value : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
 /** The queue may have gained or lost its schema since. Rejects with TrubaError BADVALUE. */
 export async function taskResultOf(
   call: Call<TaskAsk>,
@@ -126,13 +146,21 @@ export async function taskResultOf(
     if (checksSchema) await schema.check(value);
     return acceptedOutput(schema, value, change);
   }
+  const { results } = call.definition;
+  if (results === undefined && encoding === undefined) return value;
   const text = (encoding === undefined ? JSON.stringify(value) : value) as string | undefined;
   const bytes = new Uint8Array(Buffer.from(text ?? "", encoding));
-  return schema.hasSchema ? schema.check(text === undefined ? text : jsonOf(bytes)) : bytes;
+  if (schema.hasSchema) return schema.check(text === undefined ? text : jsonOf(bytes));
+  // Before version 0.9.0, a queue without a schema gave its bytes.
+  return results === undefined ? bytes : results.decode(bytes);
 }
 
+/** `text()` and `bytes()` check nothing, and their results are recorded as bytes. */
 function schemaOf({ definition: { results } }: TaskAsk): Schema {
-  return { hasSchema: results !== undefined, check: async (value) => results?.check?.(value) };
+  return {
+    hasSchema: results?.check !== undefined,
+    check: async (value) => results?.check?.(value),
+  };
 }
 
 function givenUpText(call: CallName, graceMs: number): string {

@@ -99,6 +99,12 @@ export class HistorySpace {
     );
   }
 
+  /** Whether a value that the code may not need is recorded. Such values never fill a history. */
+  hasSpare(valueBytes: number): boolean {
+    const bytes = this.#parts.turns.bytes + valueBytes;
+    return valueBytes <= limits.unaskedResultBytes || 2 * bytes <= this.#limitBytes;
+  }
+
   /** Whether an error is recorded in full. Last attempts go first, since the code receives them. */
   holdsError(call: Call, isLast: boolean, recordBytes: number): boolean {
     const { maps } = this.#usage;

@@ -72,7 +72,7 @@ export class Answers {
     let outcome: AnswerAsk["outcome"];
     try {
       const value: unknown = await must(functions.get(name))(taken.value);
-      outcome = { encoded: ctx.definition.question(name).answer.encode(value, true) };
+      outcome = { encoded: ctx.definition.question(name).answer.encodeResult(value) };
       // The worker reports an invalid value when it records the answer.
       outcome.encoded.catch(() => {});
     } catch (error) {

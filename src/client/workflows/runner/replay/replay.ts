@@ -400,7 +400,7 @@ export class Replay implements ContextHost {
 
   #endWith(next: "done" | "restart", value: unknown): End {
     const { result, input } = this.parts.definition;
-    const encoded = (next === "done" ? result : input).encode(value, true);
+    const encoded = next === "done" ? result.encodeResult(value) : input.encode(value, true);
     // The delivery reports an invalid value, unless a cancel comes first.
     encoded.catch(() => {});
     return { next, value, encoded };

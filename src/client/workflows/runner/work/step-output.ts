@@ -5,6 +5,7 @@ import { parseJson } from "../../../../patch/json-text.ts";
 import type { SessionHandle } from "../../../../protocol/verbs/requests.ts";
 import type { Caller } from "../../../caller.ts";
 import { jsonText } from "../../../json-value.ts";
+import { whenReady } from "../../../values.ts";
 import type { Call } from "../calls/call-tree.ts";
 import { callText } from "../calls/asks.ts";
 import type { WorkflowValue } from "../../definition.ts";
@@ -134,13 +135,14 @@ export class AttemptOutput {
   emit(value: unknown): Promise<void> {
     const { schema } = this.#writer.parts;
     try {
-      const text = jsonText(value, this.#of);
-      checkValueSize(text, this.#of);
-      // The node must not refuse the write, in which the value is nested four levels deep.
-      if (typeof value === "object") parseJson(`[[[[${text}]]]]`, this.#of);
-      const checked = schema.hasSchema && schema.checkNow(JSON.parse(text));
-      if (this.checking === undefined && !(checked instanceof Promise)) return this.#add(text);
-      const added = Promise.all([this.checking, checked]).then(() => this.#add(text));
+      const stored = whenReady(schema.stableText(jsonText(value, this.#of)), (text) => {
+        checkValueSize(text, this.#of);
+        // The node must not refuse the write, in which the value is nested four levels deep.
+        if (typeof value === "object") parseJson(`[[[[${text}]]]]`, this.#of);
+        return text;
+      });
+      if (this.checking === undefined && !(stored instanceof Promise)) return this.#add(stored);
+      const added = Promise.all([this.checking, stored]).then(([, text]) => this.#add(text));
       this.checking = Promise.allSettled([this.checking, added]).then(() => {});
       return this.#reported(added);
     } catch (error) {

@@ -143,7 +143,9 @@ export class Waits {
   /** Records the outcome. False if the history is full. */
   async end({ call, signal, atMs }: EndedWait): Promise<boolean> {
     const { replay, history, turns } = this.#parts;
-    if (signal?.type === "oversized") {
+    // Its data is a task's reply without the result, which only a `result` schema demands.
+    const mayLack = call.type === "task" && call.definition.results === undefined;
+    if (signal?.type === "oversized" && !(mayLack && signal.data !== undefined)) {
       replay.fail(history.space.resultRefusal(call));
       return false;
     }
@@ -234,7 +236,8 @@ export class Waits {
   /** A task that is being stopped has not failed, and only the stop ends its call. */
   async #outcomeOfTask(call: Call<TaskAsk>, reply: TaskReply): Promise<CallOutcome> {
     const { cancelRequest, nowMs } = this.#parts.turns;
-    const outcome = await outcomeOfReply(call, reply);
+    const { space } = this.#parts.history;
+    const outcome = await outcomeOfReply(call, reply, (bytes) => space.hasSpare(bytes));
     if (reply.givenUpAfterMs !== undefined) await this.#parts.history.noteLoss(call, "givenUp");
     else if (outcome.event !== "done" && hasHandlerFinished(reply))
       await this.#parts.history.noteLoss(call, "result");
