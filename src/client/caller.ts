@@ -251,9 +251,18 @@ export class Caller {
     limited: OwnCallOptions,
   ): Promise<ResponseOf<V>> {
     if (!(request instanceof Promise)) return this.call(verb, request, limited);
+    return this.callInTurn(verb, names, this.unready.checked(request, limited.signal), limited);
+  }
+
+  /** As {@link callWhenReady}, for a request that is sure to be ready or refused in time. */
+  callInTurn<V extends Verb>(
+    verb: V,
+    names: Partial<RequestOf<V>>,
+    request: RequestOf<V> | Promise<RequestOf<V>>,
+    limited: OwnCallOptions,
+  ): Promise<ResponseOf<V>> {
     const targets = targetsOf({ verb, request: names } as AnyRequest);
-    const checked = this.unready.checked(request, limited.signal);
-    return this.unready.inTurn(targets, checked, limited, (ready, turn) =>
+    return this.unready.inTurn(targets, request, limited, (ready, turn) =>
       this.call(verb, ready, turn),
     );
   }

@@ -60,7 +60,7 @@ export function json<T = unknown>(): StandardSchemaV1<T, unknown extends T ? T :
  */
 export function text(): StandardSchemaV1<string, string> {
   refuseSurplus("text", 0, arguments);
-  return ownSchema(acceptText);
+  return ownSchema(acceptText, textVendor);
 }
 
 /**
@@ -69,13 +69,17 @@ export function text(): StandardSchemaV1<string, string> {
  */
 export function bytes(): StandardSchemaV1<RawIn, Uint8Array> {
   refuseSurplus("bytes", 0, arguments);
-  return ownSchema(acceptBytes);
+  return ownSchema(acceptBytes, bytesVendor);
 }
+
+/** A name, unlike a function, is also known to another copy of the library. */
+const [textVendor, bytesVendor] = ["truba text", "truba bytes"];
 
 function ownSchema<In, Out>(
   validate: (value: unknown) => StandardSchemaV1.Result<Out>,
+  vendor = "truba",
 ): StandardSchemaV1<In, Out> {
-  return { "~standard": { version: 1, vendor: "truba", validate } };
+  return { "~standard": { version: 1, vendor, validate } };
 }
 
 /** These two run only for workflows and documents, whose values are always JSON. */
@@ -234,9 +238,8 @@ function codecOf<S extends SchemaOrNone, Raw = RawIn>(
   name: string,
   raw: ValueCodec<never, unknown> = rawValues,
 ): ValueCodec<InOf<S, Raw>, OutOf<S>> {
-  const validate = schema?.["~standard"].validate;
-  const own =
-    validate === acceptText ? textValues : validate === acceptBytes ? byteValues : undefined;
+  const vendor = schema?.["~standard"].vendor;
+  const own = vendor === textVendor ? textValues : vendor === bytesVendor ? byteValues : undefined;
   const values = schema === undefined ? raw : (own ?? new SchemaValues(schema, name));
   return values as ValueCodec<InOf<S, Raw>, OutOf<S>>;
 }

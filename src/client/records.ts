@@ -114,9 +114,10 @@ export class Records<In, Out = In> {
     const { value, version } = await this.#caller.call("record.get", request, limited);
     if (value === null) return undefined;
     const { values } = this.#definition;
-    if (values.maybeDecode === undefined)
-      return readable({ value: await values.decode(value), version }, value);
-    return readable(await withDecoded({ version }, "value", values, value), value);
+    if (values.maybeDecode !== undefined)
+      return readable(await withDecoded({ version }, "value", values, value), value);
+    const decoded = this.#caller.unready.checked(values.decode(value), limited.signal);
+    return readable({ value: await decoded, version }, value);
   }
 
   /**

@@ -17,7 +17,6 @@ import { type Duration, momentMs, optionalMs, type Time } from "./duration.ts";
 import { jsonText } from "./json-value.ts";
 import { nameGiven, type NamesOf, optionsOf } from "./options.ts";
 import { type KeepRule, profileFields } from "./queues/queue-options.ts";
-import { SchemaValues } from "./schema-values.ts";
 import {
   pooledBytes,
   readable,
@@ -164,11 +163,12 @@ export class Schedules<In, Out = In> {
     };
     const define = () =>
       this.#defining && defineWhereAvailable(this.#caller, this.#defining, { signal });
-    const ready = this.#encode(value).then(async (payload) => ({
+    const encoded = this.#caller.unready.checked(this.#encode(value), signal);
+    const ready = Promise.resolve(encoded).then(async (payload) => ({
       request: { ...fields, payload },
       refusal: await define(),
     }));
-    const { created } = await this.#caller.callWhenReady(
+    const { created } = await this.#caller.callInTurn(
       "schedule.create",
       this.#named(name),
       ready.then(({ request }) => request),
@@ -239,7 +239,7 @@ export class Schedules<In, Out = In> {
 
   async #encode(value: In): Promise<Uint8Array> {
     const values = this.#values;
-    if (!(values instanceof SchemaValues)) return values.encode(value);
+    if (values.constantText === undefined) return values.encode(value);
     const json = jsonText(value, "the value of the schedule");
     return pooledBytes((await values.constantText(json, sharedByFirings)) ?? json);
   }

@@ -38,7 +38,7 @@ export class UnreadyCalls {
     const { clock, timeoutMs } = this.#parts;
     const { promise, resolve, reject } = Promise.withResolvers<Value>();
     const timer = clock.after(timeoutMs, () => {
-      const text = `not sent: the value's asynchronous schema has not answered within ${timeoutMs} ms`;
+      const text = `the value's asynchronous schema has not answered within ${timeoutMs} ms`;
       reject(new TrubaError("NOCONNECTION", text));
     });
     const abort = (): void => reject(signal?.reason);

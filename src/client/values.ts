@@ -27,6 +27,8 @@ export interface ValueCodec<In, Out = In> {
   check?(value: unknown): Out | Promise<Out>;
   /** @internal Present without a schema: `decode`, but `undefined` where that throws. */
   maybeDecode?(bytes: Uint8Array): Out | undefined;
+  /** @internal Present with a schema for JSON: see schema-values.ts. */
+  constantText?(json: string, why: string): Promise<string | undefined>;
 }
 
 /** A value that is read without a schema. */

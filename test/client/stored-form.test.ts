@@ -177,10 +177,12 @@ test("a schedule refuses a generated default, and its firings get a constant one
   assert.deepEqual((await tasks.pop())?.value, { count: 10 });
 });
 
+const hanging = z.any().refine((value) => value !== "hang" || new Promise(() => {}));
+
 test("every write ends at its timeout if its schema hangs, and later writes succeed", async () => {
   const clock = new VirtualClock();
   await using db = await open({ memory: true, clock });
-  const schema = z.any().refine((value) => value !== "hang" || new Promise(() => {}));
+  const schema = hanging;
   const [tasks, sessions] = [db.queue("default", { schema }), db.sessions("k", { record: schema })];
   const runs = db.workflows("w", { input: schema, signals: { go: schema } });
   await sessions.create();
@@ -206,6 +208,20 @@ test("every write ends at its timeout if its schema hangs, and later writes succ
     assert.match((await hung).message, /schema has not answered within 30000 ms/, String(write));
     await Promise.all([write("fine"), clock.advance(0)]);
   }
+});
+
+test("a task whose schema hangs at its delivery fails, and frees its handler", async () => {
+  const clock = new VirtualClock();
+  await using db = await open({ memory: true, clock });
+  await db.queue("default").pushMany(['"hang"', '"fine"']);
+  const seen: unknown[] = [];
+  const onError = (error: unknown) => void seen.push((error as Error).message);
+  db.queue("default", { schema: hanging }).work({ onError }, ({ value }) => seen.push(value));
+  await clock.advance(30_500);
+  assert.match(
+    seen.join(),
+    /^the value's asynchronous schema has not answered within 30000 ms,fine/,
+  );
 });
 
 for (const way of ways)

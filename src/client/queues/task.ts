@@ -142,7 +142,8 @@ export class Task<Out, ResultInput = unknown> implements AsyncDisposable {
   get value(): Out {
     if (this.#decoded instanceof TrubaError) throw this.#decoded;
     const { values } = this.#codecs;
-    if (values === rawValues) this.#decoded ??= values.decode(this.#held.payload) as Out;
+    if (values.maybeDecode !== undefined)
+      this.#decoded ??= values.decode(this.#held.payload) as Out;
     return this.#decoded as Out;
   }
 
@@ -360,11 +361,11 @@ export function taskOf<Out>(
   codecs: TaskCodecs<Out>,
 ): Task<Out> | Promise<Task<Out>> {
   const { values } = codecs;
-  if (values === rawValues) return new Task<Out>(held, keeper, undefined, codecs);
+  if (values.maybeDecode !== undefined) return new Task<Out>(held, keeper, undefined, codecs);
   try {
     const decoded = values.decode(held.payload);
     if (!(decoded instanceof Promise)) return new Task(held, keeper, decoded, codecs);
-    return decoded.then(
+    return Promise.resolve(keeper.caller.unready.checked(decoded)).then(
       (value) => new Task(held, keeper, value, codecs),
       (error: unknown) => new Task<Out>(held, keeper, badValue(error), codecs),
     );

@@ -160,7 +160,9 @@ export class Handling<In, Out = In> extends SessionPool<Session<never, unknown>>
     const { keeper, values } = this.#parts;
     const { kind, repeats, createdAtMs } = delivered;
     const records = await Promise.all(
-      delivered.records.map(async (record) => decodeRecord(values, record)),
+      delivered.records.map(async (record) =>
+        keeper.caller.unready.checked(decodeRecord(values, record)),
+      ),
     );
     return new Session({ held, keeper, values }, { kind, repeats, createdAtMs, records });
   }
