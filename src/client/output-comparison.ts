@@ -8,6 +8,8 @@ export class Comparison {
   readonly differing = new Set<string>();
   /** Whether the first value has a part that cannot be examined, as private fields cannot. */
   hasHiddenParts = false;
+  /** Whether the first value differs only in members that it lacks. */
+  onlyLacks = true;
   /** The objects that are being compared, so that a cycle ends. */
   readonly #visited = new Set<object>();
 
@@ -29,7 +31,11 @@ export class Comparison {
 
   #compareParts(first: unknown, second: unknown, original: unknown, name: string): boolean {
     if (typeof first === "function") return (this.hasHiddenParts = true);
-    if (!isObject(first) || !isObject(second)) return Object.is(first, second);
+    if (!isObject(first) || !isObject(second)) {
+      const isSame = Object.is(first, second);
+      this.onlyLacks &&= isSame || first === undefined;
+      return isSame;
+    }
     const isArray = Array.isArray(first);
     if (!isArray && !isPlain(first)) this.hasHiddenParts = true;
     if (this.#visited.has(original as object)) return true;

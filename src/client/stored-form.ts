@@ -43,18 +43,24 @@ interface Reads {
  * which it has given one output at two different times, and "" for the value itself.
  */
 export function* storedForm(text: string, output: unknown, timed: Set<string>): Trials<StoredForm> {
+  const outputText = maybeJson(output);
+  if (outputText === text) return { text, givenText: text };
   const input: unknown = JSON.parse(text);
-  if (new Comparison(output, input).isSame) return { text, givenText: text };
+  function* compare(json: string): Trials<Comparison> {
+    return new Comparison(yield JSON.parse(json), output);
+  }
+  const first = new Comparison(output, input);
+  if (first.isSame) return { text, givenText: text };
+  // A schema that only drops members needs no watching, which costs several checks.
+  if (first.onlyLacks && !first.hasHiddenParts && outputText !== undefined)
+    if ((yield* compare(outputText)).isSame) return { text: outputText, givenText: outputText };
+
   const reads = new Map<object, Reads>();
   const seen = yield watched(input, reads);
   if (seen === refused) reads.clear();
   // This also lists the objects that the schema has passed on, so they count as read.
   const { hasHiddenParts } = new Comparison(seen === refused ? output : seen, output);
   const edits = new Edits({ input, output, reads, hasHiddenParts });
-  function* compare(json: string): Trials<Comparison> {
-    return new Comparison(yield JSON.parse(json), output);
-  }
-
   let made = edits.doubtful;
   let stored = edits.textWith(() => true);
   // Otherwise a schema that reads the clock would be refused only now and then.
@@ -144,18 +150,18 @@ class Edits {
     }
     for (const name of names) if (!Object.hasOwn(input, name)) this.missing.add(name);
     for (const name of gained)
-      if (names.has(name) && isJson(kept[name]) && makes(`+${name}`))
+      if (names.has(name) && maybeJson(kept[name]) !== undefined && makes(`+${name}`))
         members.push([name, kept[name]]);
     return Object.fromEntries(members);
   }
 }
 
-/** A BigInt or a cycle cannot be a stored default. Other values are left to their trial. */
-function isJson(value: unknown): boolean {
+/** An output may have a BigInt or a cycle. What else JSON changes, a trial will show. */
+function maybeJson(value: unknown): string | undefined {
   try {
-    return typeof value === "string" || JSON.stringify(value) !== undefined;
+    return JSON.stringify(value);
   } catch {
-    return false;
+    return undefined;
   }
 }
 

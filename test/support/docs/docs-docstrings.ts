@@ -36,7 +36,7 @@ function programOf({ path, line, example }: Docstring, variables: readonly strin
     `import { createGzip } from "node:zlib";`,
     `import { z } from "zod";`,
     `import { connect } from "${entry}";`,
-    `import { FatalError, json, open, queue, records, RetryLater, session, VirtualClock, workflow } from "truba";`,
+    `import { bytes, FatalError, json, open, queue, records, RetryLater, session, text, VirtualClock, workflow } from "truba";`,
     `import { type Absent, openScene } from ${JSON.stringify(join(import.meta.dirname, "docs-scene.ts"))};`,
     `declare const { client, listening, newToken }: Absent;`,
     `async function main() {`,
