@@ -84,7 +84,7 @@ suite("P9: texts that other versions read", () => {
         saysUnlistedOrigin,
         pinned(
           unlistedOriginText("http://a"),
-          'the origin "http://a" is not allowed by the configuration (http-origins)',
+          'the origin "http://a" is not allowed; to allow its pages, list it in http-origins (httpOrigins of listen)',
         ),
       ],
       [saysUnlistedOrigin, unlistedHostText("a")],

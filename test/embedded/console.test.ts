@@ -151,7 +151,7 @@ for (const [kind, host] of [
       }
     });
 
-    test("it refuses the pages of other sites, but not their links to its page", async () => {
+    test("it refuses the pages of other sites", async () => {
       using site = await mount({ role: "write", origins: ["https://shop.example"] });
       const crossSite = { "sec-fetch-site": "cross-site" };
       for (const headers of [
@@ -164,9 +164,8 @@ for (const [kind, host] of [
         assert.equal(await outcome(site.post("queue.push", push, headers)), "BADORIGIN");
       for (const origin of [site.origin, "https://shop.example"])
         assert.equal(await outcome(site.post("queue.push", push, { origin })), 200);
-      assert.equal(await outcome(site.get("/v1/status", { headers: crossSite })), "BADORIGIN");
-      for (const page of ["/", "/index.html"])
-        assert.equal(await outcome(site.get(page, { headers: crossSite })), 200);
+      for (const rest of ["/v1/status", "/", "/index.html"])
+        assert.equal(await outcome(site.get(rest, { headers: crossSite })), "BADORIGIN");
     });
 
     test("it accepts the largest value, also after a middleware has parsed it", async () => {
@@ -286,6 +285,15 @@ suite("the mounted console and its framework", () => {
     await handler(pushing({ signal: visitor.signal }));
     await until(() => cancels === 2);
     assert.equal((await db.queue("default").count()).waiting, 1);
+  });
+
+  test("another site may link to the page, and to nothing else", async () => {
+    await using db = await open({ memory: true });
+    using site = await serveRequests(db.console({ path, role: "read" }));
+    const headers = { "sec-fetch-site": "cross-site", "sec-fetch-mode": "navigate" };
+    for (const page of ["/", "/index.html"])
+      assert.equal(await outcome(site.get(page, { headers })), 200);
+    assert.equal(await outcome(site.get("/v1/status", { headers })), "BADORIGIN");
   });
 
   test("an aborted backup does not look complete", async () => {

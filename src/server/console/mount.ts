@@ -12,6 +12,7 @@ import { TrubaError, errorText } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import { shown } from "../../base/shown-value.ts";
 import type { ConsoleBackend, ConsoleHead, MountParts } from "../../protocol/console.ts";
+import { isFromOtherPage, isNavigation } from "../http/admittance.ts";
 import { readBody } from "../http/bodies.ts";
 import { problemHeaders, problemMediaType, problemOf } from "../http/problem.ts";
 import { securityHeaders } from "../http/security-headers.ts";
@@ -89,7 +90,7 @@ export class Mount {
     const url = rest.replace(/^\/index\.html(?=\?|$)/, "/");
     const isPage = (method === "GET" || method === "HEAD") && /^\/?(?:\?|$)/.test(url);
     // The page has no data, so links from other sites, and a login's redirect, may lead to it.
-    if (!isPage) this.#checkOrigin(visit);
+    if (!isPage || !isNavigation(visit.headers)) this.#checkOrigin(visit);
     const [, lastSegment, query] = /^[^?]*\/([^/?]*)(.*)$/s.exec(visit.wholeUrl) ?? [];
     // The page's relative addresses need the slash. A proxy may hide the rest of the path.
     if (isPage && url === rest && lastSegment) {
@@ -119,10 +120,10 @@ export class Mount {
 
   /** Browsers send `Origin` with writes, and `Sec-Fetch-Site` to secure and local hosts. */
   #checkOrigin({ headers }: Visit): void {
-    const { origin, host = headers[":authority"], "sec-fetch-site": site = "none" } = headers;
+    const { origin, host = headers[":authority"] } = headers;
     if (origin !== undefined && this.#parts.origins.includes(origin)) return;
     const isOwnHost = origin === undefined || origin.replace(/^https?:\/\//, "") === host;
-    if (isOwnHost && (site === "same-origin" || site === "none")) return;
+    if (isOwnHost && !isFromOtherPage(headers)) return;
     throw new TrubaError(
       "BADORIGIN",
       `the request comes from ${origin === undefined ? "another site" : shown(origin)}, and the host is ${shown(host)}; if a proxy changes the host, set the console's option origins`,

@@ -1,14 +1,13 @@
 /**
- * Access checks: the browser's rules first, then the token.
+ * Access checks: the host, the origin, and then the token.
  *
+ * - By DNS rebinding, a page can point its own name at this machine and so share the node's origin.
+ *   So unless a node has tokens and listens beyond loopback, it accepts only configured hosts and
+ *   those that nobody else can register.
  * - A page of another origin is allowed only if the configuration names that origin. Browsers send
  *   `Origin`; for embedded resources, `Sec-Fetch-Site` tells whether the origin differs.
- * - By DNS rebinding, a page can point its own name at this machine and so share the node's origin.
- *   A node on loopback therefore accepts only loopback names, IP addresses and configured hosts.
- * - The course exercise needs its routes open to any origin, local files included. They are open
- *   only if the node listens on loopback and has no tokens, so every client is on this machine.
  */
-import type { IncomingHttpHeaders } from "node:http";
+import type { IncomingHttpHeaders, IncomingMessage } from "node:http";
 import { isIP } from "node:net";
 import { unlistedHostText, unlistedOriginText } from "../../protocol/matched-texts.ts";
 import { type Access, type Grant, allows, isLoopback } from "../access.ts";
@@ -36,32 +35,28 @@ export class HttpAccessPolicy {
   }
 
   /** Throws Refusal BADORIGIN if the request is meant for another host. */
-  checkHost({ host }: IncomingHttpHeaders): void {
-    if (!this.#parts.listensOnLoopback || host === undefined) return;
-    if (this.#isOwnHost(host)) return;
+  checkHost({ headers: { host } }: IncomingMessage): void {
+    const { access, listensOnLoopback } = this.#parts;
+    if (host === undefined || this.#isOwnHost(host)) return;
+    if (!listensOnLoopback && (access.required || privateName.test(hostName(host)))) return;
     throw new Refusal("BADORIGIN", unlistedHostText(host));
   }
 
-  /** Whether pages of any origin may use the exercise routes. */
-  get openToPages(): boolean {
-    return this.#parts.listensOnLoopback && !this.#parts.access.required;
-  }
-
-  /** Throws Refusal BADORIGIN for a disallowed foreign origin. `exercise`: an exercise route. */
-  checkOrigin(headers: IncomingHttpHeaders, secure: boolean, exercise = false): void {
-    if (exercise && this.openToPages) return;
-    const { origin, "sec-fetch-site": site } = headers;
+  /** Throws Refusal BADORIGIN if the request comes from a page of an unlisted origin. */
+  checkOrigin({ headers, socket }: IncomingMessage): void {
+    const { origin } = headers;
     if (origin === undefined) {
-      if (site === undefined || site === "same-origin" || site === "none") return;
+      if (!isFromOtherPage(headers)) return;
       throw new Refusal("BADORIGIN", "cross-origin pages may not embed or link to this URL");
     }
-    if (this.allowsOrigin(origin) || this.#isOwnOrigin(origin, headers.host, secure)) return;
+    if (this.allowsOrigin(origin)) return;
+    if (this.#isOwnOrigin(origin, headers.host, "encrypted" in socket)) return;
     throw new Refusal("BADORIGIN", unlistedOriginText(origin));
   }
 
-  /** Whether the origin is configured, or the route is an exercise route open to all. */
-  allowsOrigin(origin: string, exercise = false): boolean {
-    return (exercise && this.openToPages) || this.#origins.has(origin.toLowerCase());
+  /** Whether the origin is configured. */
+  allowsOrigin(origin: string): boolean {
+    return this.#origins.has(origin.toLowerCase());
   }
 
   /** The request's grant. Throws Refusal NOAUTH, WRONGPASS or NOPERM. */
@@ -126,6 +121,22 @@ export class HttpAccessPolicy {
     );
   }
 }
+
+/** Whether the browser reports that a page of another origin may have caused the request. */
+export function isFromOtherPage(headers: IncomingHttpHeaders): boolean {
+  const { "sec-fetch-site": site = "none", "sec-purpose": purpose } = headers;
+  // `none` usually means that the user has typed the URL. Chromium also sends it with a prefetch,
+  // which any page can ask for.
+  return site === "none" ? purpose !== undefined : site !== "same-origin";
+}
+
+/** Whether a browser opens the URL as a page. The page that has linked to it cannot read it. */
+export function isNavigation(headers: IncomingHttpHeaders): boolean {
+  return headers["sec-fetch-mode"] === "navigate";
+}
+
+/** Names that the public DNS cannot have, such as those of containers and Kubernetes services. */
+const privateName = /^[\w-]+$|\.(?:local|internal|svc)$/;
 
 const publicGrant: Grant = { name: "default", role: "read" };
 

@@ -28,7 +28,6 @@ export function documentEventUpgrade(
 ): UpgradeRoute {
   return {
     path: documentEventsPath,
-    exercise: false,
     role: () => "read",
     open: (call) => {
       const name = call.parameters["name"] ?? "";

@@ -16,7 +16,7 @@ import { type TlsFiles, tlsOptions } from "../../base/network/node-tls.ts";
 import type { Grant } from "../access.ts";
 import type { ServerContext } from "../server-context.ts";
 import { asksForWebSocket } from "../websocket/upgrades.ts";
-import type { HttpAccessPolicy } from "./admittance.ts";
+import { type HttpAccessPolicy, isNavigation } from "./admittance.ts";
 import { acceptPatch, checkBodyHeaders, forgetMediaType } from "./bodies.ts";
 import { ResponseEvents, eventHeaders } from "./event-output.ts";
 import { FastifyCall } from "./fastify-call.ts";
@@ -84,10 +84,14 @@ export function serverOf(parts: FastifyParts): FastifyInstance {
     parts.counters.requests++;
     await pipelines.turn(request.raw, reply.raw);
     void reply.headers(securityHeaders);
-    parts.admittance.checkHost(request.headers);
+    allowOrigin(parts.admittance, request, reply);
+    parts.admittance.checkHost(request.raw);
   });
   app.setErrorHandler((error, _request, reply) => refuse(parts, reply, asTrubaError(error)));
-  app.setNotFoundHandler((request, reply) => refuse(parts, reply, missing(parts, request, reply)));
+  app.setNotFoundHandler((request, reply) => {
+    parts.admittance.checkOrigin(request.raw);
+    return refuse(parts, reply, missing(parts, request, reply));
+  });
   for (const route of parts.routes) addRoute(app, route, parts);
   context.logger.debug({ routes: parts.routes.length }, "http routes");
   return app;
@@ -118,9 +122,9 @@ function addRoute(app: FastifyInstance, route: Route, parts: FastifyParts): void
     url: route.path.replaceAll(/\{(\w+)\}/g, ":$1"),
     exposeHeadRoute: methodsOf(route).includes("HEAD"),
     onRequest: async (request, reply) => {
-      allowOrigin(admittance, request, reply, route.exercise);
-      if (route.role !== "public")
-        admittance.checkOrigin(request.headers, request.protocol === "https", route.exercise);
+      // A public route has no data and no effect, so other sites may link to it.
+      if (route.role !== "public" || !isNavigation(request.headers))
+        admittance.checkOrigin(request.raw);
       grants.set(request, await grantOf(admittance, request, route, context.clock));
       checkBodyHeaders(request.raw, route.body);
       forgetMediaType(request.raw, route.body);
@@ -206,25 +210,20 @@ async function send(
   }
 }
 
-/**
- * CORS (Fetch standard §3.3): allows the configured origins, or any origin on routes that permit
- * it.
- */
+/** CORS (Fetch standard §3.3): lets pages of the configured origins read the response. */
 function allowOrigin(
   admittance: HttpAccessPolicy,
   request: FastifyRequest,
   reply: FastifyReply,
-  exercise: boolean | undefined,
-): boolean {
+): void {
   const { origin } = request.headers;
   void reply.header("vary", "Origin");
-  if (origin === undefined || !admittance.allowsOrigin(origin, exercise)) return false;
+  if (origin === undefined || !admittance.allowsOrigin(origin)) return;
   void reply.headers({
     "access-control-allow-origin": origin,
     "access-control-expose-headers": exposedHeaders,
     "cross-origin-resource-policy": "cross-origin",
   });
-  return true;
 }
 
 const exposedHeaders = [
@@ -254,19 +253,10 @@ function missing(
       `there is nothing at ${path.slice(0, 200)}; /api lists what there is`,
     );
   const allow = [...new Set(routes.flatMap(methodsOf))].join(", ");
-  const exercise = routes.some((route) => route.exercise === true);
-  const allowed = allowOrigin(parts.admittance, request, reply, exercise);
   if (
     request.method === "OPTIONS" &&
     request.headers["access-control-request-method"] !== undefined
   ) {
-    if (!allowed) {
-      const origin = JSON.stringify(request.headers.origin ?? "");
-      return new Refusal(
-        "BADORIGIN",
-        `the origin ${origin} is not one that the configuration allows`,
-      );
-    }
     void reply.headers({
       "access-control-allow-methods": allow,
       "access-control-allow-headers":

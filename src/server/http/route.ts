@@ -87,10 +87,7 @@ export interface Route {
   readonly problemStatus?: number;
   /** Error codes in addition to those that any route may return. */
   readonly errors?: readonly ErrorCode[];
-  /**
-   * A route of the course exercise. Problems are text unless the client asks for JSON;
-   * admittance.ts decides which pages may use it.
-   */
+  /** A route of the course exercise. Problems are text unless the client asks for JSON. */
   readonly exercise?: boolean;
   handle(call: HttpCall): Answer | Promise<Answer>;
 }

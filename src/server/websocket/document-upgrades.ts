@@ -22,7 +22,6 @@ const listenerMessageMaxBytes = 65_536;
 export function documentUpgrades(links: Links): readonly UpgradeRoute[] {
   return ["/ws", "/d/{name}/ws"].map((path) => ({
     path,
-    exercise: true,
     role: (query) => (query.has("truba") ? "peer" : "read"),
     open: (call) => open(call, links),
   }));

@@ -5,7 +5,6 @@
 import { type IncomingMessage, STATUS_CODES, type Server } from "node:http";
 import type { Socket } from "node:net";
 import type { Duplex } from "node:stream";
-import { TLSSocket } from "node:tls";
 import { WebSocketServer } from "ws";
 import { type Clock, delay } from "../../base/time/clock.ts";
 import { TrubaError, errorText } from "../../base/errors.ts";
@@ -48,8 +47,6 @@ export interface UpgradeRoute {
   readonly path: string;
   /** The required role. `peer` also rejects requests from web pages. */
   role(query: URLSearchParams): "read" | "peer";
-  /** Whether this is a course exercise route: see admittance.ts. */
-  readonly exercise: boolean;
   /** May throw TrubaError before accepting; the error is sent as the HTTP response. */
   open(call: UpgradeCall): void;
 }
@@ -110,7 +107,7 @@ export class Upgrades {
     socket.on("error", () => socket.destroy());
     try {
       if (this.#closing) throw stopping();
-      admittance.checkHost(request.headers);
+      admittance.checkHost(request);
       const { route, parameters, query } = this.#find(request);
       authorize(admittance, route, request, query);
       const accept = (options: AcceptOptions) => this.#accept(asked, options);
@@ -227,8 +224,7 @@ function authorize(
       throw new Refusal("BADORIGIN", "only nodes may open a peer link, not web pages");
     return admittance.peerGrant(headers);
   }
-  const secure = request.socket instanceof TLSSocket;
-  admittance.checkOrigin(headers, secure, route.exercise);
+  admittance.checkOrigin(request);
   return admittance.grant(headers, role);
 }
 

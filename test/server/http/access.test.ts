@@ -121,17 +121,27 @@ suite("HTTP: cross-origin requests", () => {
     }
   });
 
-  test("public pages can be requested from any origin", async () => {
-    for (const path of ["/", "/api", "/openapi.json", "/health/live"])
-      await world().good(
-        get(path, { origin: "http://evil.example", "sec-fetch-site": "cross-site" }),
-      );
+  test("every route refuses a foreign page, which may only link to the public ones", async () => {
+    const embedded = { "sec-fetch-site": "cross-site", "sec-fetch-mode": "no-cors" };
+    const link = { ...embedded, "sec-fetch-mode": "navigate" };
+    for (const route of [...world().routes, { method: "GET", path: "/nothing", role: "read" }]) {
+      const path = route.path.replace("{file}", "test.js").replaceAll(/\{\w+\}/g, "x");
+      const statuses = [];
+      for (const headers of [{ origin: "http://evil.example" }, embedded, link])
+        statuses.push((await world().ask({ method: route.method, path, headers })).status);
+      const expected = [403, 403, route.role === "public" ? 200 : 403];
+      assert.deepEqual(statuses, expected, `${route.method} ${path}`);
+    }
   });
 
   test("a cross-site request without an Origin header is rejected by its Sec-Fetch-Site", async () => {
     const path = "/v1/queues/default/tasks?credit=5";
     for (const site of ["cross-site", "same-site"])
       await check(get(path, { "sec-fetch-site": site }), "403 BADORIGIN");
+    await check(
+      get(path, { "sec-fetch-site": "none", "sec-purpose": "prefetch" }),
+      "403 BADORIGIN",
+    );
     for (const site of ["same-origin", "none"])
       await world().good(listed({ "sec-fetch-site": site }));
   });
@@ -196,18 +206,39 @@ suite("HTTP: cross-origin requests", () => {
     }
   });
 
-  test("a non-loopback node accepts any Host but trusts only origins with its own names", async () => {
+  test("a non-loopback node with tokens accepts any Host but trusts only origins with its own names", async () => {
     await using wide = await HttpWorld.start({
       host: "0.0.0.0",
       advertised: { host: "truba.example", port: 8765 },
+      tokens,
     });
-    await wide.good(listed({ host: "proxy.example" }));
+    const signed = (headers: Headers) => listed({ ...headers, ...bearer(secretOf("read")) });
+    await wide.good(signed({ host: "proxy.example" }));
     await wide.problem(
-      listed({ host: "evil.example", origin: "http://evil.example" }),
+      signed({ host: "evil.example", origin: "http://evil.example" }),
       "BADORIGIN",
       403,
     );
-    await wide.good(listed({ host: "truba.example:8080", origin: "http://truba.example:8080" }));
-    await wide.good(listed({ host: "10.1.2.3:8080", origin: "http://10.1.2.3:8080" }));
+    await wide.good(signed({ host: "truba.example:8080", origin: "http://truba.example:8080" }));
+    await wide.good(signed({ host: "10.1.2.3:8080", origin: "http://10.1.2.3:8080" }));
+  });
+
+  test("a non-loopback node without tokens rejects host names that others can register", async () => {
+    await using wide = await HttpWorld.start({
+      host: "0.0.0.0",
+      advertised: { host: "truba.example", port: 8765 },
+      origins: ["http://jobs.example:8080"],
+    });
+    // After DNS rebinding, a page's GET has neither Origin nor Sec-Fetch-Site.
+    for (const host of ["evil.example:8080", "truba.local.evil.example"])
+      await wide.problem(listed({ host }), "BADORIGIN", 403);
+    for (const host of [
+      "truba.example",
+      "jobs.example",
+      "10.1.2.3",
+      "truba_1",
+      "a.b.svc.cluster.local",
+    ])
+      await wide.good(listed({ host: `${host}:8080` }));
   });
 });

@@ -161,31 +161,28 @@ const withOrigin = (asked: Asked, origin: string, more = {}): Asked => ({
 });
 
 suite("HTTP: cross-origin requests to the exercise routes", () => {
-  test("on loopback without tokens, any origin may use the exercise routes", async () => {
-    await using world = await HttpWorld.start();
-    for (const base of ["", "/d/game"])
-      for (const origin of foreign) {
-        const asked = withOrigin({ ...write, path: `${base}/replace` }, origin, {
-          "sec-fetch-site": "cross-site",
-        });
-        const written = await world.good(asked);
-        assert.equal(written.headers["access-control-allow-origin"], origin);
-        assert.equal(written.headers["vary"], "Origin");
-        for (const word of ["get", "vclock"]) {
-          const read = await world.good(withOrigin(get(`${base}/${word}`), origin));
-          assert.equal(read.headers["access-control-allow-origin"], origin);
+  test("on loopback without tokens, only own and listed origins may use the exercise routes", async () => {
+    const listed = "http://localhost:3000";
+    await using world = await HttpWorld.start({ origins: [listed] });
+    const ahead = { "access-control-request-method": "PUT" };
+    for (const base of ["", "/d/game"]) {
+      const preflight = { method: "OPTIONS", path: `${base}/replace`, headers: ahead };
+      const writes = ["replace", "post"].map((word) => ({ ...write, path: `${base}/${word}` }));
+      const all = [...writes, get(`${base}/get`), get(`${base}/vclock`), preflight];
+      for (const origin of foreign)
+        for (const asked of all) {
+          const { status, headers } = await world.ask(withOrigin(asked, origin));
+          assert.deepEqual([status, headers["access-control-allow-origin"]], [403, undefined]);
         }
-        const bad = await world.ask(withOrigin({ ...write, bytes: "x" }, origin));
-        assert.equal(bad.status, 400);
-        assert.equal(bad.headers["access-control-allow-origin"], origin, "errors are readable too");
-        const ahead = { "access-control-request-method": "PUT" };
-        const preflight = await world.good(
-          withOrigin({ method: "OPTIONS", path: `${base}/replace` }, origin, ahead),
-          204,
-        );
-        assert.equal(preflight.headers["access-control-allow-origin"], origin);
-        assert.equal(preflight.headers["access-control-allow-methods"], "POST, PUT");
+      assert.doesNotMatch(text(await world.ask(get(`${base}/get`))), /"x"/);
+      for (const asked of all) {
+        const status = asked === preflight ? 204 : 200;
+        const { headers } = await world.good(withOrigin(asked, listed), status);
+        assert.equal(headers["access-control-allow-origin"], listed);
       }
+    }
+    await world.good(withOrigin(write, "http://127.0.0.1:8080"));
+    assert.match(text(await world.ask(withOrigin(write, "null"))), /serve the page from a web/);
   });
 
   test("the /v1 document routes stay closed to foreign origins", async () => {

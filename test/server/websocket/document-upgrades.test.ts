@@ -55,16 +55,15 @@ suite("clients of /ws", () => {
     await assert.rejects(world.connect("/ws", { host: "evil.example" }), /403: BADORIGIN/);
   });
 
-  test("/ws accepts any origin on loopback without tokens, and only allowed origins otherwise", async () => {
-    const foreign = { origin: "https://page.example" };
-    await using open = await SocketWorld.start();
-    await open.connect("/ws", foreign);
+  test("/ws accepts only its own and the listed origins, on loopback too", async () => {
     const origins = ["https://allowed.example"];
-    await using exposed = await SocketWorld.start({ loopback: false, origins });
-    await assert.rejects(exposed.connect("/ws", foreign), /403: BADORIGIN/);
-    await exposed.connect("/ws", { origin: "https://allowed.example" });
-    const own = { origin: `http://127.0.0.1:${exposed.port}` };
-    await exposed.connect("/ws", own);
+    for (const loopback of [true, false]) {
+      await using world = await SocketWorld.start({ loopback, origins });
+      for (const origin of ["https://page.example", "null", "http://127.0.0.1:1"])
+        await assert.rejects(world.connect("/ws", { origin }), /403: BADORIGIN/);
+      for (const origin of [...origins, `http://127.0.0.1:${world.port}`])
+        await world.connect("/ws", { origin });
+    }
   });
 
   test("a browser page cannot connect as a node, even from the node's own origin", async () => {

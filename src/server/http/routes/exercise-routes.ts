@@ -7,7 +7,7 @@
  *
  * People read these responses, so errors are text unless `Accept` names JSON; the code is in
  * `Truba-Error`. For the exercise's examples, a `replace` of a missing member becomes an add before
- * the transaction is made. See admittance.ts for access rules.
+ * the transaction is made.
  */
 import { must } from "../../../base/assert.ts";
 import { limits } from "../../../base/limits.ts";
