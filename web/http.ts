@@ -49,7 +49,7 @@ export function needsToken(error: unknown): boolean {
 
 export function errorText(error: unknown): string {
   if (hasCode(error, "BADORIGIN") && saysUnlistedOrigin(String(error)))
-    return `The node does not accept this address. Start it with --http-origins ${location.origin}.`;
+    return `The node does not accept this address. For that, it needs tokens and --http-origins ${location.origin}.`;
   return error instanceof Error ? error.message : String(error);
 }
 

@@ -358,7 +358,8 @@ export const errorKinds = {
   BADORIGIN: {
     status: 403,
     retryable: false,
-    meaning: "The request comes from a web origin that the configuration does not allow.",
+    meaning:
+      "The request comes from a web origin, host name or proxy that the configuration does not allow.",
   },
   // HTTP
   BADJSON: { status: 400, retryable: false, meaning: "The request body is not valid UTF-8 JSON." },

@@ -13,11 +13,11 @@ export interface ListenOptions {
   readonly clientPort?: number | undefined;
   /** The address to listen on. A non-loopback address requires `tokens`. Default `127.0.0.1`. */
   readonly host?: string | undefined;
-  /** The accepted tokens, as `truba token` prints them. Default: all clients have full access. */
+  /** The accepted tokens, as `truba token` prints them. Default: local clients have full access. */
   readonly tokens?: readonly ListenToken[] | undefined;
   /** Other web origins that may call the HTTP API, such as `https://app.example`. */
   readonly httpOrigins?: readonly string[] | undefined;
-  /** Allows listening on a non-loopback address without `tokens`. */
+  /** Serves other machines without `tokens`: on a non-loopback address, or through a proxy. */
   readonly insecure?: boolean | undefined;
 }
 

@@ -66,6 +66,7 @@ export class EmbeddedPorts {
       context,
       access,
       origins,
+      insecure: parts.insecure,
       freeBytes,
       bounds: { connectionsMaxCount: bounds.http },
     });

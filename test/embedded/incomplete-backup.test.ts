@@ -69,7 +69,8 @@ suite("a backup that lacks values", () => {
   test("aborts an HTTP response, also one without chunks", async () => {
     using folder = new Folder();
     await using db = await folder.damaged(setRecord);
-    const { url, port } = await db.listen({ port: await freePort() });
+    // Without this or tokens, the node refuses HTTP/1.0 as the sign of a proxy.
+    const { url, port } = await db.listen({ port: await freePort(), insecure: true });
     await assert.rejects(async () => (await fetch(`${url}/v1/backup`)).arrayBuffer());
     const socket = connect({ port, host: "127.0.0.1", allowHalfOpen: true }).resume();
     socket.write("GET /v1/backup HTTP/1.0\r\nhost: 127.0.0.1\r\n\r\n");

@@ -110,6 +110,23 @@ suite("listen", () => {
     }
   });
 
+  test("listen serves a forwarded request only with tokens or insecure, also if shared", async () => {
+    using directory = new TemporaryDirectory();
+    await using own = await open({ memory: true });
+    await using shared = await open(directory.path, { shared: true });
+    const sha256 = createHash("sha256").update("a-secret").digest("hex");
+    const tokens = [{ name: "reader", role: "read", sha256 }] as const;
+    const headers = { "x-forwarded-for": "203.0.113.9", authorization: "Bearer a-secret" };
+    for (const db of [own, shared]) {
+      const statuses = [];
+      for (const options of [{}, { tokens }, { insecure: true }]) {
+        await using listening = await db.listen({ port: await freePort(), ...options });
+        statuses.push((await fetch(`${listening.url}/v1/queues`, { headers })).status);
+      }
+      assert.deepEqual(statuses, [403, 200, 200]);
+    }
+  });
+
   test("listen admits only the configured tokens and origins", async () => {
     await using db = await open({ memory: true });
     const sha256 = createHash("sha256").update("a-secret").digest("hex");

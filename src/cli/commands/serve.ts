@@ -206,6 +206,7 @@ function createSurfaces(parts: ServeParts, advertised: Address) {
       access,
       tls: loaded.tls,
       origins,
+      insecure: values.insecure,
       upgrades,
       freeBytes,
       bounds: { connectionsMaxCount: bounds.http },

@@ -197,7 +197,7 @@ const table = {
   insecure: {
     ...trueOrFalse(),
     default: "false",
-    help: "allow listening on a non-loopback address without authentication",
+    help: "serve other machines without authentication, on a non-loopback address or through a proxy",
   },
   tlsCert: {
     ...path(),

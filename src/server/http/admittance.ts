@@ -1,6 +1,8 @@
 /**
  * Access checks: the host, the origin, and then the token.
  *
+ * - Without tokens every client is an administrator, which is safe only for programs of this machine.
+ *   A proxy connects from this machine too, so a request with any sign of one is refused.
  * - By DNS rebinding, a page can point its own name at this machine and so share the node's origin.
  *   So unless a node has tokens and listens beyond loopback, it accepts only configured hosts and
  *   those that nobody else can register.
@@ -21,6 +23,8 @@ export interface HttpAccessPolicyParts {
   /** The configured hosts: the listening host, the advertised host, and those of the origins. */
   readonly hosts: readonly string[];
   readonly listensOnLoopback: boolean;
+  /** Whether clients of other machines are served even without tokens. */
+  readonly insecure: boolean;
 }
 
 const bearer = /^Bearer +([\x21-\x7e]+) *$/i;
@@ -34,9 +38,16 @@ export class HttpAccessPolicy {
     this.#origins = new Set(parts.origins.map((origin) => origin.toLowerCase()));
   }
 
-  /** Throws Refusal BADORIGIN if the request is meant for another host. */
-  checkHost({ headers: { host } }: IncomingMessage): void {
-    const { access, listensOnLoopback } = this.#parts;
+  /** Throws Refusal BADORIGIN if the request is meant for another host, or needs tokens to be safe. */
+  checkHost(request: IncomingMessage): void {
+    const { access, listensOnLoopback, insecure } = this.#parts;
+    const sign = access.required || insecure ? undefined : signOfProxy(request);
+    if (sign !== undefined)
+      throw new Refusal(
+        "BADORIGIN",
+        `the request ${sign}, so it may come from another machine, and this node has no tokens; add one that \`truba token\` creates (tokens of listen), or let anyone read and write all data with --insecure (insecure of listen)`,
+      );
+    const { host } = request.headers;
     if (host === undefined || this.#isOwnHost(host)) return;
     if (!listensOnLoopback && (access.required || privateName.test(hostName(host)))) return;
     throw new Refusal("BADORIGIN", unlistedHostText(host));
@@ -120,6 +131,33 @@ export class HttpAccessPolicy {
       this.#parts.hosts.some((own) => own.toLowerCase() === name)
     );
   }
+}
+
+/** Headers that proxies, tunnels and content delivery networks add. */
+const proxyHeader =
+  /^(?:forwarded|via|cdn-loop)$|^x-(?:forwarded|original|envoy)-|-(?:real|client|connecting)-ip$/;
+
+/** What suggests that the request was not sent straight to loopback, as a phrase for the error. */
+function signOfProxy({ headers, httpVersion }: IncomingMessage): string | undefined {
+  for (const name in headers)
+    if (proxyHeader.test(name)) return `was forwarded (it has the header ${name})`;
+  const { host, origin, "sec-fetch-site": site } = headers;
+  if (host === undefined) return undefined;
+  if (!namesLoopback(host)) return `names the host ${JSON.stringify(host)} instead of localhost`;
+  // A bare `proxy_pass` of nginx replaces the host and adds no header. These two signs remain.
+  if (httpVersion === "1.0") return "uses HTTP/1.0, as a proxy does";
+  if (site === "same-origin" && origin !== undefined && !namesLoopback(origin.replace(/^.*\//, "")))
+    return `was forwarded from ${JSON.stringify(origin)}`;
+  return undefined;
+}
+
+/**
+ * `0.0.0.0` and `::ffff:127.0.0.1` reach loopback too, but do not count. Browsers send them no
+ * `Sec-Fetch-Site`, so the image of a foreign page would look like a local program's request.
+ */
+function namesLoopback(host: string): boolean {
+  const name = hostName(host);
+  return isLocalHost(name) && !name.startsWith("::ffff:");
 }
 
 /** Whether the browser reports that a page of another origin may have caused the request. */

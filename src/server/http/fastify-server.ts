@@ -121,7 +121,7 @@ function addRoute(app: FastifyInstance, route: Route, parts: FastifyParts): void
     method: route.method,
     url: route.path.replaceAll(/\{(\w+)\}/g, ":$1"),
     exposeHeadRoute: methodsOf(route).includes("HEAD"),
-    onRequest: async (request, reply) => {
+    onRequest: async (request) => {
       // A public route has no data and no effect, so other sites may link to it.
       if (route.role !== "public" || !isNavigation(request.headers))
         admittance.checkOrigin(request.raw);

@@ -43,6 +43,8 @@ export interface HttpPortParts {
   readonly tls?: TlsFiles | undefined;
   /** Allowed foreign origins, as browsers write them: `https://example.com`. */
   readonly origins: readonly string[];
+  /** Whether forwarded requests and public hosts are served even without tokens. Default false. */
+  readonly insecure?: boolean;
   /** WebSocket routes besides the port's own document streams. */
   readonly upgrades?: Upgrades | undefined;
   /** Returns the free space on the data disk in bytes, for metrics. */
@@ -124,7 +126,7 @@ export class HttpPort {
 
   /** A server that does not listen yet, for `listen` and for tests that inject requests. */
   injectable(address: Address): FastifyInstance {
-    const { context, access, origins } = this.#parts;
+    const { context, access, origins, insecure = false } = this.#parts;
     const admittance = new HttpAccessPolicy({
       access,
       origins,
@@ -135,6 +137,7 @@ export class HttpPort {
         ...origins.map((origin) => new URL(origin).hostname),
       ],
       listensOnLoopback: isLocalHost(address.host),
+      insecure,
     });
     const app = serverOf({
       routes: this.routes(),

@@ -14,6 +14,7 @@ const tokens = (["read", "write", "admin", "peer"] as const).map((role) =>
 const bearer = (secret: string): Record<string, string> => ({ authorization: `Bearer ${secret}` });
 
 const listed = (headers: Headers) => get("/v1/queues", headers);
+const signed = (headers: Headers) => listed({ ...headers, ...bearer(secretOf("read")) });
 
 suite("HTTP: tokens", () => {
   const { world, check } = suiteNode({ tokens });
@@ -86,9 +87,57 @@ suite("HTTP: tokens", () => {
   });
 });
 
+suite("HTTP: requests that may come through a proxy", () => {
+  const options = {
+    origins: ["https://truba.example"],
+    advertised: { host: "node.example", port: 8765 },
+  };
+  const signs: readonly (readonly [Headers, RegExp])[] = [
+    ...[
+      "forwarded",
+      "via",
+      "x-forwarded-for",
+      "x-forwarded-proto",
+      "x-real-ip",
+      "cf-connecting-ip",
+      "true-client-ip",
+      "x-envoy-external-address",
+    ].map((name) => [{ [name]: "203.0.113.9" }, new RegExp(`forwarded .*${name}`)] as const),
+    ...["truba.example", "node.example:8080", "203.0.113.9", "0.0.0.0:8080", "[::ffff:7f00:1]"].map(
+      (host) => [{ host }, /names the host/] as const,
+    ),
+    [{ origin: "https://truba.example", "sec-fetch-site": "same-origin" }, /forwarded from/],
+  ];
+
+  test("a node without tokens refuses them, and names the sign and the remedies", async () => {
+    await using world = await HttpWorld.start(options);
+    for (const [headers, cause] of signs)
+      for (const path of ["/v1/backup", "/get", "/", "/health/live", "/metrics"]) {
+        const { detail } = await world.problem(get(path, headers), "BADORIGIN", 403);
+        assert.match(detail, cause);
+        assert.match(detail, /no tokens.*truba token.*--insecure/);
+      }
+    for (const host of ["localhost:9090", "app.localhost", "127.0.0.2", "[::1]:8080"])
+      await world.good(listed({ host, origin: `http://${host}`, "sec-fetch-site": "same-origin" }));
+    await world.good(listed({ origin: "https://truba.example", "sec-fetch-site": "cross-site" }));
+  });
+
+  test("a node with tokens or insecure serves them", async () => {
+    await using secured = await HttpWorld.start({ ...options, tokens });
+    await using insecure = await HttpWorld.start({ ...options, insecure: true });
+    for (const [headers] of signs) {
+      await secured.problem(listed(headers), "NOAUTH", 401);
+      await secured.good(signed(headers));
+      await insecure.good(listed(headers));
+    }
+  });
+});
+
 suite("HTTP: cross-origin requests", () => {
   const { world, check } = suiteNode({
     origins: ["https://Console.example"],
+    // Otherwise only loopback hosts would reach these checks.
+    insecure: true,
     advertised: { host: "truba.example", port: 8765 },
   });
 
@@ -212,7 +261,6 @@ suite("HTTP: cross-origin requests", () => {
       advertised: { host: "truba.example", port: 8765 },
       tokens,
     });
-    const signed = (headers: Headers) => listed({ ...headers, ...bearer(secretOf("read")) });
     await wide.good(signed({ host: "proxy.example" }));
     await wide.problem(
       signed({ host: "evil.example", origin: "http://evil.example" }),
@@ -228,6 +276,7 @@ suite("HTTP: cross-origin requests", () => {
       host: "0.0.0.0",
       advertised: { host: "truba.example", port: 8765 },
       origins: ["http://jobs.example:8080"],
+      insecure: true,
     });
     // After DNS rebinding, a page's GET has neither Origin nor Sec-Fetch-Site.
     for (const host of ["evil.example:8080", "truba.local.evil.example"])

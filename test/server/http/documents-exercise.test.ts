@@ -223,6 +223,7 @@ suite("HTTP: cross-origin requests to the exercise routes", () => {
     const host = "truba.example:8080";
     await using world = await HttpWorld.start({
       host: "0.0.0.0",
+      insecure: true,
       advertised: { host: "truba.example", port: 8765 },
       origins: ["https://console.example"],
     });

@@ -29,6 +29,7 @@ export interface HttpWorldOptions extends ContextOptions, GatewayChoice {
   readonly tls?: TlsFiles;
   /** The listen address that the port assumes for injected requests. */
   readonly host?: string;
+  readonly insecure?: boolean;
   readonly partitions?: number;
   /** The node's name as an author of documents. Default "test". */
   readonly name?: string;
@@ -79,6 +80,7 @@ export class HttpWorld implements AsyncDisposable {
       context: this.context,
       access: this.context.access,
       origins: options.origins ?? [],
+      insecure: options.insecure ?? false,
       tls: options.tls,
       bounds: options.bounds ?? {},
       processMetrics: false,

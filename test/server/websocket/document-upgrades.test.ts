@@ -66,6 +66,13 @@ suite("clients of /ws", () => {
     }
   });
 
+  test("without tokens, a forwarded upgrade is refused, for a stream and for a node", async () => {
+    await using world = await SocketWorld.start();
+    for (const path of ["/ws", "/ws?truba=1"])
+      for (const headers of [{ "x-forwarded-for": "203.0.113.9" }, { host: "203.0.113.9" }])
+        await assert.rejects(world.connect(path, headers), /403: BADORIGIN/);
+  });
+
   test("a browser page cannot connect as a node, even from the node's own origin", async () => {
     await using world = await SocketWorld.start();
     const own = { origin: `http://127.0.0.1:${world.port}` };

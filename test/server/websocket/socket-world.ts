@@ -59,6 +59,7 @@ export class SocketWorld implements AsyncDisposable {
       origins: options.origins ?? [],
       hosts: [],
       listensOnLoopback: options.loopback ?? true,
+      insecure: options.loopback === false,
     });
     this.upgrades.attach(server, admittance);
     this.#server = server;

@@ -25,13 +25,13 @@ const waitMaxMs = 120_000;
 
 const keepsScreenshots = byRound({ short: false, long: true });
 
-export async function launch(): Promise<Browser> {
+export async function launch(...flags: readonly string[]): Promise<Browser> {
   mkdirSync(artifacts, { recursive: true });
   // Imported lazily, because that takes a second and the suite may be skipped.
   const { chromium } = await import("playwright-core");
   return chromium.launch({
     executablePath,
-    args: ["--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage"],
+    args: ["--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage", ...flags],
   });
 }
 
