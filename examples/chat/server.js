@@ -16,6 +16,7 @@ const files = new Map([
 const db = await open("./data", { shared: true });
 await db.queue(modelCalls).create({ alter: true });
 const chats = db.workflows(chat);
+// This example has no login. With one, pass a function of the request as the role.
 const showConsole = db.console({ role: "read", path: "/console" });
 
 async function route(request, response) {

@@ -355,6 +355,12 @@ export const errorKinds = {
     retryable: false,
     meaning: "The token's role does not permit this request. The message names the required role.",
   },
+  NOROLE: {
+    status: 403,
+    retryable: false,
+    meaning:
+      "The application gives this visitor no role in its mounted console. The status is 500 if its function `role` has failed.",
+  },
   BADORIGIN: {
     status: 403,
     retryable: false,

@@ -151,7 +151,7 @@ export interface ClientWorld {
   /** Default: the console. */
   readonly logger?: Logger | undefined;
   /** Implements `Truba.console`. Absent in browsers. */
-  readonly mountConsole?: (options?: ConsoleOptions) => MountedConsole;
+  readonly mountConsole?: (options: ConsoleOptions<never>, logger: Logger) => MountedConsole;
 }
 
 export class Caller {

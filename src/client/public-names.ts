@@ -6,7 +6,13 @@ export type { StopOptions } from "./stop-options.ts";
 export type { BackoffOptions } from "./backoff.ts";
 export type { CallLimits, ListOptions, WriteOptions } from "./caller.ts";
 export type { GroupRefusal } from "../protocol/channel.ts";
-export type { ConsoleHandler, ConsoleOptions, MountedConsole } from "./console-options.ts";
+export type {
+  ConsoleHandler,
+  ConsoleOptions,
+  ConsoleRole,
+  ConsoleRoleOf,
+  MountedConsole,
+} from "./console-options.ts";
 export type { Consumer, ConsumeOptions } from "./queues/consumer.ts";
 export {
   bytes,

@@ -317,12 +317,15 @@ export class Truba implements AsyncDisposable {
   }
 
   /**
-   * Returns a request handler that serves the console inside your HTTP server. It checks no login,
-   * so mount it behind your own. Throws TrubaError BADCONFIG, or NOTSUPPORTED in a browser.
+   * Returns a request handler that serves the console inside your HTTP server. It has no login of
+   * its own, so `role` says who may do what. Throws TrubaError BADCONFIG, or NOTSUPPORTED in a
+   * browser.
    * @example const jobs = db.console({ role: "write" }); // app.use("/admin/jobs", login, jobs)
    */
-  console(options?: ConsoleOptions): MountedConsole {
-    if (this.#mountConsole !== undefined) return this.#mountConsole(options);
+  console<Incoming extends object = object>(
+    options: ConsoleOptions<Incoming>,
+  ): MountedConsole<Incoming> {
+    if (this.#mountConsole !== undefined) return this.#mountConsole(options, this.#caller.logger);
     throw new TrubaError("NOTSUPPORTED", "the client for browsers cannot serve the console");
   }
 

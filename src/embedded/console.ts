@@ -1,28 +1,29 @@
 /** `db.console()`: checks the options at once, and loads the mount's code in the background. */
 import { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
+import type { Logger } from "../base/logger.ts";
 import { checkedOrigins } from "../base/network/origin.ts";
 import { shown } from "../base/shown-value.ts";
 import type { ConsoleOptions, MountedConsole } from "../client/console-options.ts";
 import { type NamesOf, optionsOf } from "../client/options.ts";
 import type { RespChannel } from "../client/resp/resp-channel.ts";
-import { type ConsoleBackend, type MountParts, consoleRoles } from "../protocol/console.ts";
+import { type ConsoleBackend, type MountParts, isConsoleRole } from "../protocol/console.ts";
 
 const consoleNames: NamesOf<ConsoleOptions> = { role: true, path: true, origins: true };
 
 /** Returns the `console` method of a database. */
-export function consoleOf(backend: ConsoleBackend): (options?: ConsoleOptions) => MountedConsole {
-  return (given) => {
-    const {
-      role = "read",
-      path,
-      origins = [],
-    } = optionsOf(given, consoleNames, "console", "BADCONFIG");
-    if (!consoleRoles.includes(role))
-      throw new TrubaError("BADCONFIG", `role is ${shown(role)}; it must be read, write or admin`);
+export function consoleOf(backend: ConsoleBackend) {
+  return (given: ConsoleOptions<never>, logger: Logger): MountedConsole => {
+    const { role, path, origins = [] } = optionsOf(given, consoleNames, "console", "BADCONFIG");
+    if (typeof role !== "function" && !isConsoleRole(role))
+      throw new TrubaError(
+        "BADCONFIG",
+        `role of console is ${shown(role)}; set it to "read", "write" or "admin" if the console is behind your login, or else to a function of the request that returns the visitor's role, or nothing to refuse the visitor`,
+      );
     const parts = {
       backend,
-      role,
+      logger,
+      roleOf: typeof role === "function" ? (role as MountParts["roleOf"]) : () => role,
       path: path === undefined ? undefined : checkedPath(path),
       origins: checkedOrigins(origins, "origins"),
     };

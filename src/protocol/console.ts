@@ -1,6 +1,11 @@
 /** How a mounted console passes an HTTP request to its node: in process, or by TRUBA.CONSOLE. */
+import type { Logger } from "../base/logger.ts";
 
 export const consoleRoles = ["read", "write", "admin"] as const;
+
+export function isConsoleRole(value: unknown): value is ConsoleRequest["role"] {
+  return consoleRoles.some((role) => role === value);
+}
 
 export interface ConsoleRequest {
   readonly role: (typeof consoleRoles)[number];
@@ -29,7 +34,9 @@ export type ConsoleBackend = (
 /** A mount's node, and its checked options. */
 export interface MountParts {
   readonly backend: ConsoleBackend;
-  readonly role: ConsoleRequest["role"];
+  readonly logger: Logger;
+  /** The application's code, so it may return or throw anything. */
+  readonly roleOf: (request: object) => unknown;
   /** Without a trailing slash; `undefined` if the framework removes the prefix. */
   readonly path: string | undefined;
   readonly origins: readonly string[];

@@ -9,10 +9,12 @@ import { createServer, type RequestListener } from "node:http";
 import { json } from "node:stream/consumers";
 import { after, before, suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
+import { silentLogger } from "../../src/base/logger.ts";
 import { consoleOf } from "../../src/embedded/console.ts";
 import {
   connect,
   type ConsoleOptions,
+  type ConsoleRole,
   type MountedConsole,
   open,
   type Truba,
@@ -32,7 +34,7 @@ async function serve(handler: RequestListener) {
 }
 
 /** Passes requests to the handler without a socket. Like `fetch`, it rejects after an abort. */
-async function serveRequests(handler: MountedConsole) {
+async function serveRequests(handler: MountedConsole<Request>) {
   const send = async (url: string, init: RequestInit) => {
     const response = await handler(new Request(url, init));
     init.signal?.throwIfAborted();
@@ -86,8 +88,8 @@ for (const [kind, host] of [
       await node.close();
       place[Symbol.dispose]();
     });
-    const mount = (options?: ConsoleOptions) =>
-      (host === "Request" ? serveRequests : serve)(db.console({ path, ...options }));
+    const mount = (options?: Partial<ConsoleOptions>) =>
+      (host === "Request" ? serveRequests : serve)(db.console({ path, role: "read", ...options }));
 
     test("it reports a queue's workers and activity", async () => {
       using site = await mount();
@@ -132,23 +134,38 @@ for (const [kind, host] of [
         assert.equal(await outcome(site.get(rest)), "NOROUTE", rest);
     });
 
-    test("its role decides what a visitor may do, and is read by default", async () => {
+    test("its role decides what a visitor may do", async () => {
       const expected = [
-        [undefined, "NOPERM", "NOPERM"],
+        ["read", "NOPERM", "NOPERM"],
         ["write", 200, "NOPERM"],
         ["admin", 200, 200],
       ] as const;
       for (const [role, ...outcomes] of expected) {
-        using site = await mount(role && { role });
+        using site = await mount({ role });
         assert.deepEqual(
           [await outcome(site.post("queue.push", push)), await outcome(site.get("/v1/backup"))],
           outcomes,
         );
-        assert.equal(
-          JSON.parse(await (await site.get("/v1/status")).text()).mountRole,
-          role ?? "read",
-        );
+        assert.equal(JSON.parse(await (await site.get("/v1/status")).text()).mountRole, role);
       }
+    });
+
+    test("a function decides the role of each request, and a visitor without one gets nothing", async () => {
+      let role: ConsoleRole | undefined | null | false;
+      using site = await mount({ role: async () => role });
+      for (role of [undefined, null, false] as const)
+        for (const rest of ["", "/", "/page.js", "/health/live", "/metrics", "/v1/records"])
+          assert.equal(await outcome(site.get(rest)), "NOROLE", rest);
+      const outcomes = [];
+      for (role of [undefined, "read", "write", undefined] as const)
+        outcomes.push(await outcome(site.post("queue.push", push)));
+      assert.deepEqual(outcomes, ["NOROLE", "NOPERM", 200, "NOROLE"]);
+    });
+
+    test("it serves a request that was forwarded", async () => {
+      using site = await mount();
+      const headers = { "x-forwarded-for": "203.0.113.9" };
+      assert.equal(await outcome(site.get("/v1/status", { headers })), 200);
     });
 
     test("it refuses the pages of other sites", async () => {
@@ -287,6 +304,46 @@ suite("the mounted console and its framework", () => {
     assert.equal((await db.queue("default").count()).waiting, 1);
   });
 
+  test("the function role receives the framework's own request or context", async () => {
+    await using db = await open({ memory: true });
+    const handler = db.console({ path, role: (request) => "user" in request && "read" });
+    const user = "ann";
+    const adapters: RequestListener[] = [
+      (request, response) => handler(Object.assign(request, { user }), response),
+      (raw, response) => handler({ raw, headers: raw.headers, user }, response),
+      (req, res) => handler({ req, res, originalUrl: req.url, request: {}, user }, () => {}),
+    ];
+    for (const adapter of adapters) {
+      using site = await serve(adapter);
+      assert.equal(await outcome(site.get("/v1/status")), 200);
+    }
+    const request = new Request(`http://localhost${path}/v1/status`);
+    assert.equal(await outcome(handler(request)), "NOROLE");
+    assert.equal(await outcome(handler(Object.assign(request, { user }))), 200);
+  });
+
+  test("a function role that fails or returns no role admits nobody, and only the log says why", async () => {
+    const logged: object[] = [];
+    const logger = { ...silentLogger, error: (fields: object) => void logged.push(fields) };
+    await using db = await open({ memory: true, logger });
+    const failures: (() => unknown)[] = [
+      () => assert.fail("secret"),
+      () => Promise.reject(new Error("secret")),
+      ...["secret", true, "peer", "Admin", ["admin"], { role: "admin" }].map(
+        (value) => () => value,
+      ),
+    ];
+    for (const role of failures) {
+      using site = await serve(db.console({ path, role } as ConsoleOptions));
+      const response = await site.get("/v1/records");
+      const text = await response.text();
+      assert.deepEqual([response.status, JSON.parse(text).code], [500, "NOROLE"]);
+      assert.doesNotMatch(text, /secret/);
+    }
+    assert.equal(logged.length, failures.length);
+    assert.match(JSON.stringify(logged), /secret.*secret.*returned \\"secret.*returned true/);
+  });
+
   test("another site may link to the page, and to nothing else", async () => {
     await using db = await open({ memory: true });
     using site = await serveRequests(db.console({ path, role: "read" }));
@@ -314,7 +371,7 @@ suite("the mounted console and its framework", () => {
       } finally {
         openCount--;
       }
-    })();
+    })({ role: "read" }, silentLogger);
     using site = await serveRequests(handler);
     const visitor = new AbortController();
     const [aborted, cancelled] = [
@@ -353,10 +410,19 @@ test("each owner of a shared directory records the charts, before any console ha
   await using worker = await open(directory.path, { shared: true });
   assert.equal(recordersCount(), 1);
   await owner.close();
-  using site = await serve(worker.console({ path }));
+  using site = await serve(worker.console({ path, role: "read" }));
   await worker.queues();
   assert.equal(await outcome(site.post("queue.list", {})), 200);
   assert.equal(recordersCount(), 2);
+});
+
+test("console requires a role, and names both kinds", async () => {
+  await using db = await open({ memory: true });
+  for (const options of [undefined, {}, { path }, { role: null }])
+    assert.throws(() => db.console(options as ConsoleOptions), {
+      code: "BADCONFIG",
+      message: /^role .*"read", "write" or "admin" .* behind your login.* function of the request/,
+    });
 });
 
 test("console names an invalid option at once", async () => {
@@ -368,7 +434,9 @@ test("console names an invalid option at once", async () => {
     { origins: ["*"] },
     { tokens: [] },
   ]) {
-    const { code, message } = await refusal(() => db.console(wrong as ConsoleOptions));
+    const { code, message } = await refusal(() =>
+      db.console({ role: "read", ...wrong } as ConsoleOptions),
+    );
     assert.match(`${code} ${message}`, new RegExp(`^BADCONFIG .*${Object.keys(wrong)[0]}`));
   }
 });

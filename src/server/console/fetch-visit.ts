@@ -17,6 +17,7 @@ export async function serveFetch(mount: Mount, request: Request): Promise<Respon
   if (request.signal.aborted) leave();
   else onAbort(request.signal, leave);
   const { chunks, ...head } = await mount.answer({
+    incoming: request,
     method: request.method,
     url: pathname + search,
     wholeUrl: pathname + search,

@@ -1,24 +1,32 @@
 /**
- * The console inside an application's HTTP server. The application's login has admitted the
- * request. That login is usually a cookie, which a browser also sends for other sites' pages, so
- * the mount checks the origin. It then passes the request to the node.
+ * The console inside an application's HTTP server. The application's login gives each visitor a
+ * role. That login is usually a cookie, which a browser also sends for other sites' pages, so the
+ * mount checks the origin. It then passes the request to the node.
  *
  * Every guard is here. `node-visit.ts` and `fetch-visit.ts` only translate for their frameworks.
  */
 import type { IncomingHttpHeaders } from "node:http";
 import type { Readable } from "node:stream";
 import { assert } from "../../base/assert.ts";
-import { TrubaError, errorText } from "../../base/errors.ts";
+import { TrubaError, asError, errorText } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import { shown } from "../../base/shown-value.ts";
-import type { ConsoleBackend, ConsoleHead, MountParts } from "../../protocol/console.ts";
+import {
+  type ConsoleBackend,
+  type ConsoleHead,
+  type ConsoleRequest,
+  type MountParts,
+  isConsoleRole,
+} from "../../protocol/console.ts";
 import { isFromOtherPage, isNavigation } from "../http/admittance.ts";
 import { readBody } from "../http/bodies.ts";
-import { problemHeaders, problemMediaType, problemOf } from "../http/problem.ts";
+import { Refusal, problemHeaders, problemMediaType, problemOf } from "../http/problem.ts";
 import { securityHeaders } from "../http/security-headers.ts";
 
 /** A request, whatever framework has received it. */
 interface Visit {
+  /** The framework's own object, for the application's function `role`. */
+  readonly incoming: object;
   readonly method: string;
   /** The path and query, without a prefix that the framework has removed. */
   readonly url: string;
@@ -84,13 +92,16 @@ export class Mount {
   }
 
   async #answer(visit: Visit): Promise<Reply> {
-    const { backend, role } = this.#parts;
+    const { backend } = this.#parts;
     const { method, signal } = visit;
     const rest = this.#withoutPrefix(visit);
     const url = rest.replace(/^\/index\.html(?=\?|$)/, "/");
     const isPage = (method === "GET" || method === "HEAD") && /^\/?(?:\?|$)/.test(url);
     // The page has no data, so links from other sites, and a login's redirect, may lead to it.
     if (!isPage || !isNavigation(visit.headers)) this.#checkOrigin(visit);
+    const role = await this.#roleOf(visit);
+    // The body of a visitor who has left meanwhile would never end.
+    signal.throwIfAborted();
     const [, lastSegment, query] = /^[^?]*\/([^/?]*)(.*)$/s.exec(visit.wholeUrl) ?? [];
     // The page's relative addresses need the slash. A proxy may hide the rest of the path.
     if (isPage && url === rest && lastSegment) {
@@ -106,6 +117,22 @@ export class Mount {
     const first = await chunks.next();
     assert(first.done !== true, "the node's response has no head");
     return { ...(JSON.parse(Buffer.from(first.value).toString("utf8")) as ConsoleHead), chunks };
+  }
+
+  async #roleOf({ incoming }: Visit): Promise<ConsoleRequest["role"]> {
+    const { roleOf, logger } = this.#parts;
+    try {
+      const role: unknown = await roleOf(incoming);
+      if (isConsoleRole(role)) return role;
+      if (role)
+        throw new Error(`it returned ${shown(role)}; return "read", "write", "admin" or nothing`);
+    } catch (error) {
+      // The visitor may be anybody, so only the log gets the cause.
+      const text = "the console's function role has failed";
+      logger.error({ error: asError(error).stack }, text);
+      throw new Refusal("NOROLE", `${text}; see the application's log`, { status: 500 });
+    }
+    throw new TrubaError("NOROLE", "you may not use this console; sign in to the application");
   }
 
   #withoutPrefix({ url, wholeUrl }: Visit): string {

@@ -19,6 +19,7 @@ interface KoaContext {
 }
 
 interface Received {
+  readonly incoming: object;
   readonly raw: IncomingMessage;
   readonly originalUrl: string | undefined;
   /** What the application's parser has made of the body, if it has one. */
@@ -27,7 +28,11 @@ interface Received {
 
 export function serveNode(mount: Mount, request: object, reply: object): Promise<void> {
   const { raw = request as Request, originalUrl, body } = request as Request;
-  return serve(mount, { raw, originalUrl, body }, takeResponse(reply as Response));
+  return serve(
+    mount,
+    { incoming: request, raw, originalUrl, body },
+    takeResponse(reply as Response),
+  );
 }
 
 /** Koa gives every request to every middleware, so those for other paths are passed on. */
@@ -36,7 +41,7 @@ export function serveKoa(mount: Mount, given: object, next: unknown): unknown {
   const { req: raw, res: response, originalUrl, request } = context;
   if (typeof next === "function" && !mount.covers(originalUrl)) return next();
   context.respond = false;
-  return serve(mount, { raw, originalUrl, body: request.body }, response);
+  return serve(mount, { incoming: given, raw, originalUrl, body: request.body }, response);
 }
 
 async function serve(mount: Mount, received: Received, response: ServerResponse): Promise<void> {
@@ -46,6 +51,7 @@ async function serve(mount: Mount, received: Received, response: ServerResponse)
   const { signal } = gone;
   response.once("close", () => gone.abort(visitorLeft()));
   const reply = await mount.answer({
+    incoming: received.incoming,
     method,
     url,
     wholeUrl: received.originalUrl ?? url,

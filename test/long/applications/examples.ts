@@ -160,7 +160,7 @@ async function next(tarball: string): Promise<string> {
     project.write(
       "mount.mjs",
       `import { createServer } from "node:http"; import { open } from "truba";
-      createServer((await open("data", { shared: "client" })).console()).listen(process.env.PORT, "127.0.0.1");`,
+      createServer((await open("data", { shared: "client" })).console({ role: "read" })).listen(process.env.PORT, "127.0.0.1");`,
     );
     await using mount = await serve(project, "node mount.mjs");
     for (const path of ["page.js", "v1/status", "metrics"])

@@ -61,7 +61,7 @@ async function work(db) {
 }
 
 async function mount(db) {
-  const server = createServer(db.console({ path: "/jobs" })).listen(0, "127.0.0.1");
+  const server = createServer(db.console({ role: "read", path: "/jobs" })).listen(0, "127.0.0.1");
   await once(server, "listening");
   await visit(`http://127.0.0.1:${server.address().port}/jobs`);
   server.close();

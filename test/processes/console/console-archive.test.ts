@@ -21,7 +21,7 @@ suite("the archive in the console and the shell", { skip: notBuilt || noChromium
     {
       await using db = await open(data, { shared: true, archive, logger: silentLogger });
       await db.archived();
-      const app = createServer(db.console({ path: "/jobs" }));
+      const app = createServer(db.console({ role: "read", path: "/jobs" }));
       t.after(() => app.close().closeAllConnections());
       const url = `http://127.0.0.1:${await listenLocally(app)}/jobs/#/cluster`;
       await using mounted = await ConsolePage.open(browser, url);

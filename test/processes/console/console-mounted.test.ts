@@ -44,7 +44,14 @@ suite("the console below a path", { skip: notBuilt || noChromium }, () => {
       { onRequest: requireLogin },
       db.console({ path: "/admin/jobs", role: "write" }),
     );
-    app.all("/view*", { onRequest: requireLogin }, db.console({ path: "/view" }));
+    app.all("/view*", { onRequest: requireLogin }, db.console({ path: "/view", role: "read" }));
+    app.all(
+      "/own*",
+      db.console({
+        path: "/own",
+        role: ({ headers }: FastifyRequest) => headers.cookie === "user=ann" && "read",
+      }),
+    );
     const url = await app.listen({ host: "127.0.0.1", port: 0 });
     await using browser = await launch();
     await using ui = await ConsolePage.open(browser, `${url}/admin/jobs`);
@@ -66,6 +73,13 @@ suite("the console below a path", { skip: notBuilt || noChromium }, () => {
     assert.equal(await ui.button("Resume").count(), 0);
     await ui.page.context().clearCookies();
     await ui.sees("reload the page to sign in");
+
+    // A visitor who loses the role is not asked for a token.
+    await ui.page.reload();
+    await ui.page.goto(`${url}/own/#/queues/default`);
+    await ui.sees("hello");
+    await ui.page.context().clearCookies();
+    await ui.sees("sign in to the application");
   });
 
   test("no page of a server leaves the prefix that a proxy removes", async (t) => {

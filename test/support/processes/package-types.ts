@@ -220,6 +220,18 @@ await db.atomic((group) => group.sessions("s").new("", { tag: undefined }));
 
 const logger: truba.Logger = console;
 
+// The request of the function role has the type of its annotation, or of the handler's place.
+const fetchConsole = db.console({ role: async (request: Request) => request.headers.has("x") && "read" });
+typeOf(await fetchConsole(new Request("/"))).is<Response>(true);
+declare function use(handler: (request: { user?: string }, response: object) => void): void;
+use(db.console({ role: ({ user }) => (user === "ann" ? "admin" : undefined) }));
+// @ts-expect-error: the role is required.
+db.console({ path: "/jobs" });
+// @ts-expect-error: true is not a role.
+db.console({ role: () => true });
+// @ts-expect-error: this framework has no Request.
+use(fetchConsole);
+
 // With "declaration", the compiler must be able to name each inferred type.
 export const raw = db.queue("raw");
 export const untyped = truba.workflow("untyped");
