@@ -84,7 +84,7 @@ suite("P9: texts that other versions read", () => {
         saysUnlistedOrigin,
         pinned(
           unlistedOriginText("http://a"),
-          'the origin "http://a" is not allowed; to allow its pages, list it in http-origins (httpOrigins of listen)',
+          'the origin "http://a" is not allowed; to allow its pages, list it in http-origins (in db.listen: httpOrigins)',
         ),
       ],
       [saysUnlistedOrigin, unlistedHostText("a")],

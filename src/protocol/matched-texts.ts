@@ -76,14 +76,14 @@ export function saysTlsRequired(text: string): boolean {
 }
 
 export function unlistedHostText(host: string): string {
-  return `the host is ${JSON.stringify(host)}, which is not a name of this node; use its IP address, or list the URL's origin in http-origins (httpOrigins of listen)`;
+  return `the host is ${JSON.stringify(host)}, which is not a name of this node; use its IP address, or list the URL's origin in http-origins (in db.listen: httpOrigins)`;
 }
 
 export function unlistedOriginText(origin: string): string {
   const remedy = /^https?:/.test(origin)
     ? "to allow its pages, list it"
     : "serve the page from a web server, and list that server's origin";
-  return `the origin ${JSON.stringify(origin)} is not allowed; ${remedy} in http-origins (httpOrigins of listen)`;
+  return `the origin ${JSON.stringify(origin)} is not allowed; ${remedy} in http-origins (in db.listen: httpOrigins)`;
 }
 
 /** Whether `--http-origins` is the remedy for a BADORIGIN. */

@@ -45,7 +45,7 @@ export class HttpAccessPolicy {
     if (sign !== undefined)
       throw new Refusal(
         "BADORIGIN",
-        `the request ${sign}, so it may come from another machine, and this node has no tokens; add one that \`truba token\` creates (tokens of listen), or let anyone read and write all data with --insecure (insecure of listen)`,
+        `the request ${sign}, so it may come from another machine, and this node has no tokens; create one with \`truba token\`, or let anyone read and write all data with --insecure (in db.listen: the options tokens and insecure)`,
       );
     const { host } = request.headers;
     if (host === undefined || this.#isOwnHost(host)) return;
