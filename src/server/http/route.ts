@@ -11,7 +11,7 @@ import type { EventOutput } from "./event-output.ts";
 
 export type Method = "GET" | "PUT" | "POST" | "PATCH" | "DELETE";
 
-/** `public`: needs no token, and pages of any origin may read it. */
+/** `public`: needs no token, and other sites may link to it. */
 export type RouteRole = NeededRole | "public";
 
 export const groups = {
