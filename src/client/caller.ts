@@ -413,16 +413,11 @@ export class Caller {
     const asked = givenPair(given);
     await this.#pushLimits.check(asked, settings);
     const id = randomUuid(this.random);
-    await this.channel.insert({ tx, rows: [{ asked, id }], onAutocommit: this.#warnOfAutocommit });
+    await this.channel.insert({ tx, rows: [{ asked, id }] });
     if (asked.verb === "queue.push" && asked.request.key !== undefined)
       this.#keyedInInbox.add(slotOfName(asked.request.queue));
     return { inboxId: id };
   }
-
-  readonly #warnOfAutocommit = (): void =>
-    this.warnOnce(
-      "tx is a pg client without an open transaction, so the push has committed at once; run BEGIN first, or omit tx",
-    );
 
   /** As {@link insert}, for checked pushes. Each gets its own row. */
   async insertEach(
@@ -436,7 +431,7 @@ export class Caller {
       asked: { verb: "queue.push", request } as const,
       id: randomUuid(this.random),
     }));
-    await this.channel.insert({ tx, rows, onAutocommit: this.#warnOfAutocommit });
+    await this.channel.insert({ tx, rows });
     for (const { queue, key } of requests)
       if (key !== undefined) this.#keyedInInbox.add(slotOfName(queue));
     return rows.map(({ id }) => ({ inboxId: id }));

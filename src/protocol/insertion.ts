@@ -15,8 +15,6 @@ export interface SqlTransaction {
 export interface AdaptedTransaction extends SqlTransaction {
   /** True if the library guarantees that a statement sent now runs in a transaction, or fails. */
   isKnownOpen?(): boolean;
-  /** A `pg` client that reported no transaction at the call. Its push gets a warning (P9). */
-  readonly mayAutocommit?: boolean;
 }
 
 /** Pushes to insert into the inbox table. */
@@ -24,8 +22,6 @@ export interface Insertion {
   readonly tx: AdaptedTransaction;
   /** In order, each with the UUID of its new row. */
   readonly rows: readonly { readonly asked: AnyRequest; readonly id: string }[];
-  /** Called if rows have committed at once, which needs `tx.mayAutocommit`. */
-  readonly onAutocommit?: () => void;
 }
 
 export function noInbox(): TrubaError {

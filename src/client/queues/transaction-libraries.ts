@@ -33,7 +33,6 @@ interface Library {
   isRoot(tx: Members): boolean;
   /** Saves the statement that asks the database: see {@link AdaptedTransaction}. */
   isKnownOpen?(tx: Members): boolean;
-  mayAutocommit?(tx: Members): boolean;
   /** For the error: what the root object is, and what to pass instead. */
   readonly root: string;
   readonly remedy: string;
@@ -50,7 +49,6 @@ const libraries: readonly Library[] = [
     isRoot: (tx) => "totalCount" in tx && "idleCount" in tx,
     // A statement in flight could be the ROLLBACK.
     isKnownOpen: (tx) => tx["readyForQuery"] === true && !tx["pipeline"] && isInTransaction(tx),
-    mayAutocommit: (tx) => "connectionParameters" in tx && !isInTransaction(tx),
     root: "a pg Pool",
     remedy: "the client from pool.connect() that ran BEGIN",
     argumentsOf: (text, values) => [text, values],
@@ -121,7 +119,6 @@ export function adaptedTransaction(given: unknown): AdaptedTransaction {
   return {
     query: (text, values) => run.apply(tx, library.argumentsOf(text, values)),
     isKnownOpen: () => library.isKnownOpen?.(tx) === true,
-    mayAutocommit: library.mayAutocommit?.(tx) === true,
   };
 }
 

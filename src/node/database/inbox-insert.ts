@@ -38,15 +38,12 @@ const invalidCast = "22P02";
  */
 export async function insertIntoInbox(
   { schema, clusterId }: InboxAddress,
-  { tx, rows, onAutocommit }: Insertion,
+  { tx, rows }: Insertion,
 ): Promise<void> {
   if (schema === undefined) throw noInbox();
   const pushes = rows.map(({ asked, id }) => inboxPushOf(asked, id));
   try {
-    for (const part of partsOf(pushes)) {
-      const isOpen = await run(tx, ...statementOf(part, { schema, clusterId }));
-      if (!isOpen) onAutocommit?.();
-    }
+    for (const part of partsOf(pushes)) await run(tx, ...statementOf(part, { schema, clusterId }));
   } catch (cause) {
     const { code = "", message } = databaseErrorOf(cause);
     if (code === invalidCast && message?.includes(unmarked) === true) {
@@ -59,19 +56,10 @@ export async function insertIntoInbox(
   }
 }
 
-/** Returns whether the statement has run in an open transaction. */
-async function run(tx: AdaptedTransaction, text: string, values: unknown[]): Promise<boolean> {
-  if (tx.isKnownOpen?.() === true) {
-    await tx.query(text, values);
-    return true;
-  }
-  await tx.query(setMark, []);
-  if (tx.mayAutocommit !== true) {
-    await tx.query(text + ifMarked, values);
-    return true;
-  }
-  const result = await tx.query(text.replace("SELECT", `SELECT ${mark} AS mark,`), values);
-  return (result as { rows: { mark: unknown }[] }).rows[0]?.mark === "0";
+async function run(tx: AdaptedTransaction, text: string, values: unknown[]): Promise<void> {
+  const isOpen = tx.isKnownOpen?.() === true;
+  if (!isOpen) await tx.query(setMark, []);
+  await tx.query(isOpen ? text : text + ifMarked, values);
 }
 
 function statementOf(

@@ -120,7 +120,7 @@ suite("a push with tx", { skip: noPostgres, concurrency: 4 }, () => {
     );
   });
 
-  test("a tx whose transaction ends is refused, except an idle pg client", async (t) => {
+  test("a tx whose transaction ends is refused", async (t) => {
     await using it = await started();
     const jobs = it.db.queue("jobs");
     const refused = { code: "BADVALUE", message: /not an open transaction/ };
@@ -133,33 +133,36 @@ suite("a push with tx", { skip: noPostgres, concurrency: 4 }, () => {
     assert.equal(statements.callCount(), 1 + 2 + 2);
     await tx.query("COMMIT");
     for (const shape of shapes) {
-      if (shape !== tx) await assert.rejects(jobs.push("ended", { tx: shape }), refused);
+      await assert.rejects(jobs.push("ended", { tx: shape }), refused);
       await tx.query("BEGIN");
       await Promise.all([
         assert.rejects(jobs.push("overtaken", { tx: shape }), refused),
         tx.query("ROLLBACK"),
       ]);
     }
+    await tx.query("BEGIN");
+    await Promise.all([tx.query("ROLLBACK"), assert.rejects(jobs.push("late", { tx }), refused)]);
     await untilRows(it.log, 0);
     assert.deepEqual(await texts(it.db, "jobs"), ["kept", "kept", "kept"]);
   });
 
   for (const reportsStatus of [true, false])
-    test(`a pg client without BEGIN commits its pushes at once, and warns once (P9); pg reports its status: ${reportsStatus}`, async () => {
+    test(`a pg client is refused until it has run BEGIN; pg reports its status: ${reportsStatus}`, async () => {
       await using it = await started();
       const jobs = it.db.queue("jobs");
       await using tx = await begun(server);
       if (!reportsStatus) Object.assign(tx, { getTransactionStatus: undefined });
-      const ofTx = () => it.said.filter((text) => /^tx is a pg client.*BEGIN/.test(text));
       await jobs.pushMany(["rolled", "back"], { tx });
       await tx.query("ROLLBACK");
-      assert.deepEqual(ofTx(), []);
-      await jobs.pushMany(["a", "b"], { tx });
-      assert.equal(ofTx().length, 1);
-      await Promise.all([jobs.push("c", { tx }), jobs.push("d", { tx })]);
+      const refused = { code: "BADVALUE", message: /not an open transaction.*BEGIN/ };
+      await assert.rejects(jobs.push("a", { tx }), refused);
+      await assert.rejects(jobs.pushMany(["b", "c"], { tx }), refused);
+      await assert.rejects(jobs.pushEach([{ value: "d" }, { value: "e" }], { tx }), refused);
+      // The BEGIN is still in flight at the push.
+      await Promise.all([tx.query("BEGIN"), jobs.push("kept", { tx })]);
+      await tx.query("COMMIT");
       await untilRows(it.log, 0);
-      assert.deepEqual(await texts(it.db, "jobs"), ["a", "b", "c", "d"]);
-      assert.equal(ofTx().length, 1);
+      assert.deepEqual(await texts(it.db, "jobs"), ["kept"]);
     });
 
   test("a push with tx and the SQL function both keep the task's options", async () => {
