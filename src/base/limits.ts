@@ -1083,10 +1083,15 @@ export const limits = {
   /** Data can use this fraction of what remains of `--max-memory` after `memoryProcessBytes`. */
   memoryDataRatio: 0.7,
   /**
-   * New data is rejected when the process uses this fraction of the memory limit, or of the
+   * A server rejects new data when its process uses this fraction of the memory limit, or of the
    * machine's memory.
    */
   memoryResidentMaxRatio: 0.9,
+  /**
+   * An embedded database without `maxMemory` stops growing when its process uses this fraction of
+   * the container's or machine's memory.
+   */
+  memoryHostMaxRatio: 0.8,
   /**
    * A [partition](../operations/memory.md#a-full-partition) rejects new data when it uses this much
    * memory. It can never exceed 32 GiB.
@@ -1094,6 +1099,8 @@ export const limits = {
   partitionRowsMaxBytes: 30_064_771_072,
 
   // Memory (internal)
+  /** How often a database with `memory: true` holds its data: in rows, the log and checkpoints. */
+  memoryFileCopiesCount: 3,
   /** Resident memory of a server outside the JavaScript heap and buffers: Node.js and its code. */
   memoryRuntimeBytes: 92_274_688,
   /** How often a worker retries finished work that a full disk or memory has refused. */

@@ -3,7 +3,7 @@ import { existsSync, readdirSync } from "node:fs";
 import { consoleLogger } from "../base/console-logger.ts";
 import { TrubaError, errorText } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
-import { machineBytes } from "../base/machine-memory.ts";
+import { machineBytes, processBytes } from "../base/machine-memory.ts";
 import { SharedDirectory } from "../base/ownership/shared-directory.ts";
 import { ProcessHold } from "../base/time/process-hold.ts";
 import { SystemClock } from "../base/time/system-clock.ts";
@@ -28,7 +28,7 @@ export async function joinFolder(given: string, isImport = false): Promise<Folde
     walSegmentBytes: isImport ? undefined : limits.walSegmentMinBytes,
     // A command reads each value at most once.
     values: { cacheBytes: limits.valueCacheMinBytes },
-    memory: { maxBytes: undefined, machineBytes: machineBytes() },
+    memory: { maxBytes: undefined, machineBytes: machineBytes(), processBytes },
   };
   const own = async (folder: SharedFolder) =>
     (await import("../server/folder-port.ts")).ownFolder({

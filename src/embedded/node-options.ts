@@ -1,11 +1,10 @@
 /** Checks the options of `open`, and translates them for the node. */
 import type { Clock } from "../base/time/clock.ts";
-import { consoleLogger } from "../base/console-logger.ts";
 import { unitsMs } from "../base/time/duration.ts";
 import { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import { type Logger, unfailingLogger } from "../base/logger.ts";
-import { machineBytes } from "../base/machine-memory.ts";
+import { machineBytes, processBytes } from "../base/machine-memory.ts";
 import { shown } from "../base/shown-value.ts";
 import { sizeSuggestion, readSize, sizeExamples, sizeText } from "../base/size.ts";
 import { SystemClock } from "../base/time/system-clock.ts";
@@ -65,7 +64,12 @@ export function nodeOptionsOf(
   parts: { clock: Clock; logger: Logger },
 ) {
   return {
-    memory: { maxBytes: maxMemoryOf(options), machineBytes: machineBytes() },
+    memory: {
+      maxBytes: maxMemoryOf(options),
+      machineBytes: machineBytes(),
+      processBytes,
+      hasFilesInMemory: options.memory === true,
+    },
     log: databaseOptionsOf(options, parts),
     partitions: options.partitions,
     walSegmentBytes: options.segmentBytes ?? embeddedSegmentBytes,

@@ -114,8 +114,8 @@ export interface OpenOptions extends TrubaOptions {
   readonly requestIdsBytes?: number | undefined;
   /**
    * The memory limit of the database, in bytes or as a size such as `"512MiB"`; at least 16 MiB. At
-   * the limit, new data is rejected with MEMORYFULL. Default: 90 % of the container's or machine's
-   * memory.
+   * the limit, new data is rejected with MEMORYFULL. By default, new data is rejected while the
+   * whole process still fits into its container or machine.
    */
   readonly maxMemory?: number | string | undefined;
   /**

@@ -7,8 +7,12 @@ export interface MemoryOptions {
   readonly maxBytes?: number | undefined;
   /** The container's limit, or else the machine's memory. */
   readonly machineBytes: number;
-  /** Absent if Truba is embedded in an application, where only Truba's own memory is limited. */
+  /** Absent if Truba is embedded in an application, where `maxBytes` limits only Truba's share. */
   readonly ownProcess?: OwnProcess | undefined;
+  /** Measures the process that Truba is embedded in: see {@link hostedCapacity}. */
+  readonly processBytes?: () => number;
+  /** The log and the checkpoints are in memory too. */
+  readonly hasFilesInMemory?: boolean;
 }
 
 export interface OwnProcess {
@@ -28,18 +32,38 @@ export interface MemoryUse {
   readonly transferBytes: number;
 }
 
-export function budgetOf({ maxBytes, machineBytes, ownProcess }: MemoryOptions): MemoryBudget {
+export function budgetOf(options: MemoryOptions): MemoryBudget {
+  const { maxBytes, machineBytes, ownProcess, hasFilesInMemory } = options;
   const limitBytes = maxBytes ?? machineBytes;
-  const processBytes = ownProcess === undefined ? 0 : limits.memoryProcessBytes;
-  if (maxBytes === undefined) {
-    // Without a configured limit, reserve no headroom. The budget only prevents an abort.
+  const isShare = maxBytes !== undefined && ownProcess === undefined;
+  const runtimeBytes = isShare ? 0 : limits.memoryProcessBytes;
+  if (maxBytes === undefined && ownProcess !== undefined) {
+    // A server controls its garbage, so by default it reserves only enough to prevent an abort.
     const share = limitBytes * limits.memoryResidentMaxRatio;
-    const dataBytes = Math.floor(Math.max(share - processBytes, share / 4));
+    const dataBytes = Math.floor(Math.max(share - runtimeBytes, share / 4));
     return { limitBytes, dataBytes, reservesTransfer: false };
   }
   // The remainder is for requests in flight, checkpoints, garbage, and the allocator's gaps.
-  const dataBytes = Math.floor((limitBytes - processBytes) * limits.memoryDataRatio);
-  return { limitBytes, dataBytes, reservesTransfer: true };
+  const dataBytes = Math.max((limitBytes - runtimeBytes) * limits.memoryDataRatio, limitBytes / 8);
+  const copies = maxBytes === undefined && hasFilesInMemory ? limits.memoryFileCopiesCount : 1;
+  const reservesTransfer = maxBytes !== undefined;
+  return { limitBytes, dataBytes: Math.floor(dataBytes / copies), reservesTransfer };
+}
+
+/**
+ * The capacity that an application leaves to its embedded database. While the process is near the
+ * limit, the data may not grow beyond the size that it had when the process got there. The
+ * process's size alone must not decide: it seldom shrinks, and deleting data must make writes
+ * possible again.
+ */
+export function hostedCapacity(
+  beforeBytes: number,
+  now: { limitBytes: number; processBytes: number; dataBytes: number },
+): number {
+  if (now.processBytes < now.limitBytes * limits.memoryHostMaxRatio) return Infinity;
+  return beforeBytes < Infinity
+    ? beforeBytes
+    : Math.max(now.dataBytes, limits.memoryEmbeddedMinBytes);
 }
 
 /**
@@ -64,7 +88,9 @@ export function cacheBytesOf(options: MemoryOptions | undefined, dataBytes: numb
     budget.limitBytes / 16,
     budget.dataBytes / 10,
   );
-  const maxBytes = options.maxBytes ?? limits.valueCacheDefaultBytes;
+  // An application may need the rest of its container for itself.
+  const shareBytes = options.ownProcess === undefined ? budget.limitBytes / 16 : Infinity;
+  const maxBytes = options.maxBytes ?? Math.min(limits.valueCacheDefaultBytes, shareBytes);
   return Math.min(Math.max((budget.dataBytes - dataBytes) / 2, minBytes), maxBytes);
 }
 

@@ -41,6 +41,7 @@ import {
   budgetOf,
   cacheBytesOf,
   fillRatio,
+  hostedCapacity,
   replicaBytesWithin,
   withResident,
 } from "./memory-budget.ts";
@@ -75,6 +76,8 @@ interface Fill {
   /** `undefined` in a spread cluster for other members, which hold different partitions. */
   readonly dataBytes: number | undefined;
   readonly limitBytes: number;
+  /** The size of the application's process, if the limit is that of its container or machine. */
+  readonly processBytes?: number | undefined;
   readonly ratio: number;
   /** Delivered sessions and runs may still write. */
   readonly fitsBegun: boolean;
@@ -116,6 +119,7 @@ export class MemoryLimit {
   /** The local sizes just before each report from another member arrived. */
   readonly #sizesAt = new WeakMap<MemoryReport, Sizes>();
   #measuredSize = 0;
+  #hostedBytes = Infinity;
   #isCompacting = false;
   #hasWarned = false;
 
@@ -208,13 +212,21 @@ export class MemoryLimit {
       const maxBytes = this.budget.limitBytes / (ratio < warnRatio ? 16 : 32) + spareBytes / 4;
       own?.boundGarbage({ dataBytes: heldBytes, maxBytes });
       const resident = 2 * ratio < warnRatio ? 0 : (own?.residentBytes() ?? 0);
-      this.ratio = withResident(ratio, this.budget, resident);
+      const processBytes = options?.maxBytes === undefined ? options?.processBytes?.() : undefined;
+      this.#hostedBytes = hostedCapacity(this.#hostedBytes, {
+        limitBytes: this.budget.limitBytes,
+        processBytes: processBytes ?? 0,
+        dataBytes: use.dataBytes,
+      });
+      const hostedRatio = use.dataBytes / this.#hostedBytes;
+      this.ratio = Math.max(withResident(ratio, this.budget, resident), hostedRatio);
       this.#isFull = this.ratio >= (this.#isFull ? resumeRatio : 1);
       fills.push({
         node: node.identity.nodeId,
         name: node.identity.name,
         dataBytes: use.dataBytes,
         limitBytes: this.budget.limitBytes,
+        processBytes,
         ratio: this.ratio,
         fitsBegun:
           fitsBegun(this.budget, this.ratio) &&
@@ -360,9 +372,10 @@ export class MemoryLimit {
 
   #refusal(cause: Fill | undefined, admits: Growth): WriteRefusal | undefined {
     if (cause === undefined || admits === growthRanks.data) return undefined;
+    const raising = cause.processBytes === undefined ? "raise the limit" : "add memory";
     const growing =
       cause.partition === undefined
-        ? "raise the limit"
+        ? raising
         : "restore a backup into more partitions if the data has several queues or tags";
     const remedy = `consume or delete data, or ${growing}; reads, pops and deletions still work`;
     const text = `${this.#describe(cause, true)}; ${remedy}`;
@@ -373,12 +386,17 @@ export class MemoryLimit {
     };
   }
 
-  #describe({ name, partition, limitBytes, dataBytes, ratio }: Fill, isFull: boolean): string {
+  #describe(fill: Fill, isFull: boolean): string {
+    const { name, partition, limitBytes, processBytes, dataBytes, ratio } = fill;
     const state = isFull ? "full" : `${Math.floor(ratio * 100)} % full`;
     if (partition !== undefined)
       return `partition ${partition} is ${state}: the limit for its rows is ${sizeText(limitBytes)}`;
     const data = dataBytes === undefined ? "" : `it holds ${sizeText(dataBytes)} of data, and `;
-    return `the memory of ${name} is ${state}: ${data}its limit (max-memory) is ${sizeText(limitBytes)}`;
+    const limit =
+      processBytes === undefined
+        ? `its limit (max-memory) is ${sizeText(limitBytes)}`
+        : `its process uses ${sizeText(processBytes)} of the ${sizeText(limitBytes)} of its container or machine`;
+    return `the memory of ${name} is ${state}: ${data}${limit}`;
   }
 
   /** Deleted rows and the recent changes of documents stay in memory until a checkpoint. */

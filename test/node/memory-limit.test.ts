@@ -5,7 +5,7 @@ import { withLimits } from "../../simulator/cluster/small-limits.ts";
 import { must } from "../../src/base/assert.ts";
 import { limits } from "../../src/base/limits.ts";
 import { detached } from "../../src/machines/owner.ts";
-import { budgetOf, fillRatio, withResident } from "../../src/node/memory-budget.ts";
+import { budgetOf, fillRatio, hostedCapacity, withResident } from "../../src/node/memory-budget.ts";
 import type { AnyRequest } from "../../src/protocol/verbs/requests.ts";
 import { readinessError } from "../../src/node/readiness.ts";
 import { Machines } from "../cluster/machines.ts";
@@ -38,6 +38,14 @@ const push = (world: RequestsWorld) => world.call("queue.push", { queue, payload
 const value = (key: string) => Buffer.alloc(1_000, key);
 const keysOf = (round: number) => Array.from({ length: 10 }, (_, at) => `{a}${round}-${at}`);
 
+/** {@link hostedCapacity} in MiB, under a limit of 1,000. */
+const capacity = (before: number, processMiB: number, dataMiB: number): number =>
+  hostedCapacity(before * mib, {
+    limitBytes: 1_000 * mib,
+    processBytes: processMiB * mib,
+    dataBytes: dataMiB * mib,
+  }) / mib;
+
 suite("the memory budget", () => {
   test("the memory budget leaves headroom under an explicit limit, but not under machine memory", () => {
     const given = budgetOf({ maxBytes: 512 * mib, machineBytes: 2 ** 40, ownProcess });
@@ -48,6 +56,21 @@ suite("the memory budget", () => {
     const ratio = (budget: typeof given) =>
       fillRatio(budget, { dataBytes: budget.dataBytes, transferBytes: budget.dataBytes });
     assert.deepEqual([ratio(given), ratio(machine)], [1.5, 1]);
+  });
+
+  test("an embedded database without a limit has the capacity of a server with its container's", () => {
+    const capacities = [128, 256, 512].map((size) => budgetOf({ machineBytes: size * mib }));
+    assert.deepEqual(
+      capacities.map(({ dataBytes }) => Math.round(dataBytes / mib)),
+      [16, 39, 218],
+    );
+  });
+
+  test("the data of a large application keeps its size, unless the database is almost empty", () => {
+    assert.equal(capacity(Infinity, 800, 100), 100);
+    assert.equal(capacity(100, 850, 60), 100);
+    assert.equal(capacity(100, 799, 100), Infinity);
+    assert.equal(capacity(Infinity, 990, 1), 16);
   });
 
   test("a process near its resident limit counts as full, unless little of it is data", () => {

@@ -37,7 +37,7 @@ const allowed: Readonly<Record<string, readonly Reach[]>> = {
   "src/base/files/log-thread.ts": ["files", "process"],
   "src/base/files/thread-log-disk.ts": ["files"],
   "src/base/files/whole-file.ts": ["files", "process"],
-  "src/base/machine-memory.ts": ["process"],
+  "src/base/machine-memory.ts": ["files", "process"],
   "src/base/time/process-hold.ts": ["timers"],
   "src/base/time/virtual-clock.ts": ["timers"],
   "src/base/time/browser-clock.ts": ["time", "timers"],
