@@ -69,7 +69,7 @@ const orders = Array.from({ length: 4_096 }, (_, order) => {
 const orderOf = (index: number): Buffer => must(orders[index % orders.length]);
 
 async function embedded(data: string, archive: string | undefined, shared = false) {
-  const db = await open(data, { archive, shared });
+  const db = await open(data, { archive: archive ?? false, shared });
   return {
     db,
     lagSeconds: async () => numberAfter(/^truba_archive_lag_seconds\S* (.+)$/m, await db.metrics()),

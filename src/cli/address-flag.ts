@@ -10,7 +10,7 @@ import {
 const local = "127.0.0.1:8765";
 
 export function defaultAddress(): string {
-  return process.env[addressVariable] || local;
+  return process.env[addressVariable] ?? local;
 }
 
 /** Adds the flags to a command that uses one node: the first listed address that responds. */

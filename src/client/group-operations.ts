@@ -16,6 +16,7 @@ import {
   type TaskOptions,
   pushOptionsOf,
   type CancelTaskOptions,
+  cancelNames,
   changeNames,
   moveRequest,
   type TaskChanges,
@@ -123,7 +124,7 @@ export class GroupQueue<In> {
    * @example group.queue(emailQueue).cancel({ key: "order-7" });
    */
   cancel(task: TaskName, options?: Pick<CancelTaskOptions, "state">): Later<boolean> {
-    const { state } = optionsOf(options, { state: true }, "cancel in a group");
+    const { state } = optionsOf(options, cancelNames, "cancel in a group");
     const request = { ...taskRequest(this.#definition.name, task), ...present({ state }) };
     return this.#record({
       verb: "queue.cancel",

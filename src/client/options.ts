@@ -9,15 +9,26 @@ import { shown } from "../base/shown-value.ts";
 import { suggestion } from "../base/suggestion.ts";
 import { type Counterparts, counterparts } from "./counterparts.ts";
 
+/**
+ * A condition, selector or address. Without it, a call would do more, skip a check or write to
+ * another place. So `undefined` and `null` are refused: they suggest a missing variable or field.
+ */
+export interface Guard {
+  /** The remedy for the error. It says what omitting the option does. */
+  readonly ifMissing: string;
+}
+
+export const switchGuard: Guard = { ifMissing: "pass true or false" };
+
 /** The keys of an options interface; the type checker ensures that none is missing. */
-export type NamesOf<Options> = { readonly [Name in keyof Options]-?: true | "nullable" } & {
-  readonly [counterparts]?: Counterparts;
-};
+export type NamesOf<Options> = {
+  readonly [Name in keyof Options]-?: true | "nullable" | Guard;
+} & { readonly [counterparts]?: Counterparts };
 
 /**
  * The given options, or `{}`. `null` becomes `undefined`, unless the option is nullable. Throws
- * TrubaError `code`, citing `of`, if they are not an object or have a name outside `names`.
- * `advice` is added for a name that resembles no option.
+ * TrubaError `code`, citing `of`, if they are not an object, have a name outside `names`, or have a
+ * {@link Guard} without a value. `advice` is added for a name that resembles no option.
  */
 export function optionsOf<Options extends object>(
   given: Options | undefined,
@@ -41,7 +52,12 @@ export function optionsOf<Options extends object>(
   let options: Partial<Options> = isPlain ? { ...given } : given;
   for (const name in given) {
     const value: unknown = given[name];
-    if (value === undefined) continue;
+    if (value === undefined || value === null) {
+      const rule: unknown = names[name];
+      if (isGuard(rule))
+        throw new TrubaError(code, `${name} of ${of} is ${shown(value)}; ${rule.ifMissing}`);
+      if (value === undefined) continue;
+    }
     if (!Object.hasOwn(names, name)) {
       const known = Object.keys(names);
       const hint =
@@ -55,6 +71,10 @@ export function optionsOf<Options extends object>(
       throw new TrubaError(code, `signal of ${of} is ${shown(value)}; it must be an AbortSignal`);
   }
   return options;
+}
+
+function isGuard(rule: unknown): rule is Guard {
+  return typeof rule === "object" && rule !== null && "ifMissing" in rule;
 }
 
 function counterpartOf(name: string, known: Counterparts = {}): string {

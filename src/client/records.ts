@@ -15,25 +15,30 @@ import {
 } from "./caller.ts";
 import type { RecordDefinition } from "./definitions.ts";
 import { type Duration, optionalMs } from "./duration.ts";
-import { nameGiven, type NamesOf, optionsOf } from "./options.ts";
+import { type Guard, nameGiven, type NamesOf, optionsOf, switchGuard } from "./options.ts";
 import { pooledBytes, readable, type ReadableValue, whenReady, withDecoded } from "./values.ts";
 
 /** Conditions and expiry of a `set`; at most one condition. */
 export interface SetOptions {
   /** Writes only if the record does not exist (else EXISTS). */
-  readonly ifAbsent?: boolean | undefined;
+  readonly ifAbsent?: boolean;
   /** Writes only if the record exists (else NOTFOUND). */
-  readonly ifPresent?: boolean | undefined;
+  readonly ifPresent?: boolean;
   /** Writes only if the record has this version (else VERSIONCONFLICT); 0 = it must not exist. */
-  readonly ifVersion?: number | undefined;
+  readonly ifVersion?: number;
   /** Deletes the record after this time. */
   readonly expiry?: Duration | undefined;
 }
 
+const versionGuard: Guard = {
+  ifMissing:
+    "pass old?.version ?? 0, where 0 means that the record must not exist, or omit it to write without a condition",
+};
+
 export const conditionNames: NamesOf<SetOptions> = {
-  ifAbsent: true,
-  ifPresent: true,
-  ifVersion: true,
+  ifAbsent: switchGuard,
+  ifPresent: switchGuard,
+  ifVersion: versionGuard,
   expiry: true,
 };
 const setNames: NamesOf<SetOptions & WriteOptions> = { ...conditionNames, ...writeNames };
@@ -41,10 +46,10 @@ const setNames: NamesOf<SetOptions & WriteOptions> = { ...conditionNames, ...wri
 /** Options of `delete`. */
 export interface DeleteOptions {
   /** Only if the record has this version (else VERSIONCONFLICT). */
-  readonly ifVersion?: number | undefined;
+  readonly ifVersion?: number;
 }
 
-export const versionNames: NamesOf<DeleteOptions> = { ifVersion: true };
+export const versionNames: NamesOf<DeleteOptions> = { ifVersion: versionGuard };
 const deleteNames: NamesOf<DeleteOptions & WriteOptions> = { ...versionNames, ...writeNames };
 
 /** Options of `keys`. */

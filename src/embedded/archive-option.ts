@@ -25,7 +25,7 @@ const names: NamesOf<ArchiveOptions> = {
   restore: true,
   claim: true,
   singleWriter: true,
-  endpoint: true,
+  endpoint: { ifMissing: "pass the store's URL, or omit it to use AWS_ENDPOINT_URL or AWS" },
   region: true,
   credentials: true,
   credentialsFile: true,
@@ -50,7 +50,7 @@ export function readArchiveOption(
   directory: string,
   clock: Clock,
 ): NodeArchiveOptions | undefined {
-  if (option === undefined) return undefined;
+  if (option === undefined || option === false) return undefined;
   if (memory === true)
     refuse("archive needs a data directory; it cannot be used with { memory: true }");
   const isPlace = typeof option !== "object" || isUrl(option);

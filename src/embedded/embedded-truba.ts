@@ -14,7 +14,7 @@ export interface ListenOptions {
   /** The address to listen on. A non-loopback address requires `tokens`. Default `127.0.0.1`. */
   readonly host?: string | undefined;
   /** The accepted tokens, as `truba token` prints them. Default: local clients have full access. */
-  readonly tokens?: readonly ListenToken[] | undefined;
+  readonly tokens?: readonly ListenToken[];
   /** Other web origins that may call the HTTP API, such as `https://app.example`. */
   readonly httpOrigins?: readonly string[] | undefined;
   /** Serves other machines without `tokens`: on a non-loopback address, or through a proxy. */

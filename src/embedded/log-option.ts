@@ -56,6 +56,14 @@ export function readLogOption(log: unknown): Omit<PostgresOptions, "schema"> {
       "log.connectionString is not set; pass an address, or omit it to use PGHOST and the other pg environment variables",
     );
   }
+  // pg would connect to its default instead, which may be another database.
+  for (const name of driver.stream === undefined ? ["host", "port", "database"] : ["database"]) {
+    const value: unknown = Reflect.get(log, name);
+    if (name in log && (value ?? "") === "")
+      refuse(
+        `log.${name} is ${shown(value)}; pass a value, or omit it to use PG${name.toUpperCase()} or the default of pg`,
+      );
+  }
   const text = `postgres://${user && `${user}@`}${host}${port === undefined ? "" : `:${port}`}/${database}`;
   return { address: { text, role: user, hasPassword: false, urls: [""] }, password, driver };
 }

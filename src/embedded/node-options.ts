@@ -22,13 +22,17 @@ import type { MemoryOptions, OpenOptions } from "./open-options.ts";
 /** The default size of a log segment, smaller than a server's. */
 const embeddedSegmentBytes = 16_777_216;
 
+const logRemedy =
+  'set log to the address of the PostgreSQL database, or to "own" for a local log that no other instance shares';
+
+const postgresNames = ["logSchema", "logDurableStorage", "deadAfter", "documents"] as const;
+
 const openNames: NamesOf<MemoryOptions> = {
   shared: true,
   sessions: true,
-  archive: true,
-  // `null` is rejected later, because the default log is not shared with other instances.
-  log: "nullable",
-  logSchema: true,
+  archive: { ifMissing: "pass s3://BUCKET/PREFIX or a directory, or false for no backup" },
+  log: { ifMissing: logRemedy },
+  logSchema: { ifMissing: `pass the schema's name, or omit it to use "${defaultSchema}"` },
   logDurableStorage: true,
   deadAfter: true,
   documents: true,
@@ -50,6 +54,9 @@ export function checkedOpenOptions(given: MemoryOptions | undefined): Partial<Me
   clientTimeoutMs(options);
   if (options.opentelemetry !== undefined) checkedOpenTelemetry(options.opentelemetry);
   checkRanges(options);
+  const stray = postgresNames.find((name) => options[name] !== undefined);
+  if (stray !== undefined && options.log === undefined)
+    refuse(`${stray} is for a log in PostgreSQL, but log is not set; ${logRemedy}`);
   const { shared = false } = options;
   if (typeof shared !== "boolean" && shared !== "client")
     refuse(`shared is ${shown(shared)}; it must be true, false or "client"`);
@@ -132,23 +139,6 @@ function databaseOptionsOf(
     refuse("clock cannot be used with a PostgreSQL log, which takes its time from the database");
   const database = new PostgresDatabase({ ...connection, schema, hasDurableStorage }, parts);
   return { database, deadAfterMs, keepsDocuments: keep === "disk" };
-}
-
-const postgresNames = ["logSchema", "logDurableStorage", "deadAfter", "documents"] as const;
-
-/** Warns if a PostgreSQL address seems to be missing: other instances would not see the writes. */
-export function warnOfOwnLog(options: Partial<MemoryOptions>): void {
-  if ((options.log ?? "own") !== "own") return;
-  const logger = unfailingLogger(options.logger ?? consoleLogger);
-  const unused = postgresNames.filter((name) => options[name] !== undefined).join(", ");
-  const result = "this instance uses a local log that no other instance shares";
-  if ("log" in options && options.log === undefined) {
-    const remedy = 'set log to the database address, or to "own" if this is intended';
-    logger.warn({}, `log is undefined, so ${result}; ${remedy}`);
-  } else if (unused !== "") {
-    const remedy = "set log to the database address, or remove those options";
-    logger.warn({}, `options for a PostgreSQL log are set (${unused}), but ${result}; ${remedy}`);
-  }
 }
 
 export function refuse(text: string): never {

@@ -42,7 +42,7 @@ export interface ArchiveOptions {
    */
   readonly singleWriter?: boolean | undefined;
   /** The address of an S3-compatible store, or of the bucket. Default: `AWS_ENDPOINT_URL`, or else AWS. */
-  readonly endpoint?: string | URL | undefined;
+  readonly endpoint?: string | URL;
   /** The bucket's region. Default: `AWS_REGION`. */
   readonly region?: string | undefined;
   /**
@@ -70,22 +70,21 @@ export interface OpenOptions extends TrubaOptions {
   readonly sessions?: readonly SessionKind[] | undefined;
   /**
    * Backs up the database continuously, to `s3://BUCKET/PREFIX` or a directory. Writes continue
-   * while the archive is slow or unreachable. Not for a PostgreSQL log. Default: none.
+   * while the archive is slow or unreachable. Not for a PostgreSQL log. Default `false`: no backup.
    *
    * With `shared`, the owner writes the archive, so give the option to every process.
    */
-  readonly archive?: string | URL | ArchiveOptions | undefined;
+  readonly archive?: string | URL | ArchiveOptions | false;
   /**
    * Where the log is stored: `"own"` means the data directory. For PostgreSQL, pass
-   * `postgres://USER@HOST[,HOST]/DATABASE` or the connection options of `pg`. An explicit
-   * `undefined` logs a warning, since it may be an unset variable. Default `"own"`.
+   * `postgres://USER@HOST[,HOST]/DATABASE` or the connection options of `pg`. Default `"own"`.
    *
    * PostgreSQL requires the `pg` package. Instances on the same database share their state, and the
    * directory is only a cache.
    */
-  readonly log?: string | LogConnection | undefined;
+  readonly log?: string | LogConnection;
   /** The schema that holds a PostgreSQL log. Default `truba`. */
-  readonly logSchema?: string | undefined;
+  readonly logSchema?: string;
   /** Declares that PostgreSQL's commits are durable even with `fsync` or `full_page_writes` off. */
   readonly logDurableStorage?: boolean | undefined;
   /**

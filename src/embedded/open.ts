@@ -5,7 +5,7 @@ import { isUrl } from "../base/realm.ts";
 import { shown } from "../base/shown-value.ts";
 import { refuseSurplus } from "../base/surplus-arguments.ts";
 import type { EmbeddedTruba } from "./embedded-truba.ts";
-import { checkedOpenOptions, refuse, warnOfOwnLog } from "./node-options.ts";
+import { checkedOpenOptions, refuse } from "./node-options.ts";
 import type { MemoryOptions, OpenOptions } from "./open-options.ts";
 
 /**
@@ -35,11 +35,9 @@ export async function open(
   const options = checkedOpenOptions(inMemory ? where : (given as MemoryOptions));
   // The two modes differ only for `link/..`, and existing data depends on that.
   const path = inMemory ? directory : (options.shared ? resolve : absolutePath)(directory);
-  const db = options.shared
-    ? await (await import("./open-shared.ts")).openShared(path, options)
-    : await (await import("./open-exclusive.ts")).openExclusive(path, options);
-  warnOfOwnLog(options);
-  return db;
+  return options.shared
+    ? (await import("./open-shared.ts")).openShared(path, options)
+    : (await import("./open-exclusive.ts")).openExclusive(path, options);
 }
 
 /** An in-memory database loses its data on exit, so it requires an explicit `memory: true`. */

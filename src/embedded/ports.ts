@@ -16,7 +16,7 @@ const listenNames: NamesOf<ListenOptions> = {
   port: true,
   clientPort: true,
   host: true,
-  tokens: true,
+  tokens: { ifMissing: "pass the accepted tokens, or [] to give every client full access" },
   httpOrigins: true,
   insecure: true,
 };

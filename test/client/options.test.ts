@@ -159,23 +159,24 @@ suite("arguments from untyped JavaScript", () => {
   });
 });
 
-/** Calls with `null` for each option that the method's error lists as valid, except `tx`. */
+/** They need a value: see missing-values.test.ts. */
+const guards = /^(tx|if(Version|Absent|Present|Hash)|dryRun)$/;
+
+/** Calls with `null` for each option that the method's error lists as valid, except the guards. */
 async function withNulls<T>(call: (options: never) => T, given = {}): Promise<T> {
   const { message } = await refusal(() => call({ "?????????": 1 } as never));
   const names = message.split("valid options: ")[1]?.split(", ") ?? assert.fail(message);
-  return call({
-    ...Object.fromEntries(names.map((name) => [name, name === "tx" ? undefined : null])),
-    ...given,
-  } as never);
+  const nulls = names.filter((name) => !guards.test(name)).map((name) => [name, null]);
+  return call({ ...Object.fromEntries(nulls), ...given } as never);
 }
 
 for (const way of ways)
   suite(`odd options, ${way}`, () => {
     const here = suiteWorld(way, { sessions: [session("steps")] });
 
-    test("null means not given, for every option of a queue's calls", async () => {
+    test("null means not given, for the other options of a queue's calls", async () => {
       const jobs = here.db.queue(await withNulls((nulls) => queue("nulls", nulls)));
-      assert.equal(await withNulls((nulls) => jobs.create(nulls)), true);
+      assert.equal(await withNulls((nulls) => jobs.create(nulls), { ifAbsent: null }), true);
       for (const _ of [1, 2, 3]) await withNulls((nulls) => jobs.push("x", nulls));
       assert.equal((await withNulls((nulls) => jobs.peek(nulls))).length, 3);
       const task = await withNulls((nulls) => jobs.pop(nulls));

@@ -47,9 +47,9 @@ suite("the archive option", () => {
       assert.deepEqual([...readdirSync(place.path), ...readdirSync(data)], ["data", "link"]);
     });
 
-  test("is refused in memory, where undefined means none", async () => {
+  test("is refused in memory, where false means none", async () => {
     assert.match((await refusal(open({ memory: true, archive: "x" }))).message, /needs a data dir/);
-    await using db = await open({ memory: true, archive: undefined });
+    await using db = await open({ memory: true, archive: false });
     assert.equal((await refusal(db.archived())).code, "BADCONFIG");
     assert.equal((await refusal(db.archived({ timeout: -1 }))).code, "BADVALUE");
   });

@@ -70,7 +70,7 @@ suite("the archive of a shared directory", () => {
     using place = new ArchivePlace();
     await using owner = await place.open({ shared: true });
     await using _ = await place.open({ shared: true });
-    await using client = await place.open({ shared: "client", archive: undefined });
+    await using client = await place.open({ shared: "client", archive: false });
     assert.deepEqual(place.warnings, []);
     place.setStore("down");
     await client.queue("default").push("one");
@@ -88,7 +88,7 @@ suite("the archive of a shared directory", () => {
     assert.match((await refusal(other)).message, /^archive is ".*-2" here.*stop them all/);
     await (await place.open({ shared: true, archive: fs.realpathSync(place.url) })).close();
     assert.match(place.warnings.splice(0).join("\n"), /^archive.every is "1s" here, but "1m".*$/);
-    await using without = await place.open({ shared: true, archive: undefined });
+    await using without = await place.open({ shared: true, archive: false });
     assert.match(place.warnings.join("\n"), /^archive is not set here.*not archived while.*$/);
     await first.close();
     await without.queue("default").push("one");
@@ -120,7 +120,7 @@ suite("the archive of a shared directory", () => {
     await reached.opened;
     const handles = [
       place.open({ shared: true, archive, timeout: "1s" }),
-      place.open({ shared: "client", archive: undefined, timeout: "1s" }),
+      place.open({ shared: "client", archive: false, timeout: "1s" }),
     ];
     setTimeout(slow.open, 1_500);
     for (const db of await Promise.all([...handles, owner])) {

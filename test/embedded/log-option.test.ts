@@ -2,40 +2,30 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { Client, Pool } from "pg";
-import { silentLogger } from "../../src/base/logger.ts";
 import { open } from "../../src/embedded/open.ts";
-import type { OpenOptions } from "../../src/embedded/open-options.ts";
-
-async function warningsOf(options: OpenOptions): Promise<string> {
-  const said: string[] = [];
-  const logger = { ...silentLogger, warn: (_fields: object, text: string) => void said.push(text) };
-  await (await open({ memory: true, logger, ...options })).close();
-  return said.join("\n");
-}
 
 suite("the log option", () => {
-  test("log: undefined opens the built-in log and warns on the console", async (t) => {
-    const warn = t.mock.method(console, "warn", () => {});
-    await using db = await open({ memory: true, log: undefined });
-    await db.queue("default").push("a task");
-    assert.match(
-      String(warn.mock.calls[0]?.arguments[0]),
-      /log is undefined, .* set log to .* "own"/,
-    );
-  });
-
-  test("open warns about PostgreSQL options that are combined with the built-in log", async () => {
-    assert.match(await warningsOf({ logSchema: "jobs", deadAfter: "5s" }), /logSchema, deadAfter/);
-    assert.match(await warningsOf({ log: "own", logDurableStorage: true }), /logDurableStorage/);
-    assert.equal(await warningsOf({}), "");
-    assert.equal(await warningsOf({ log: "own" }), "");
+  test("open rejects PostgreSQL options unless log is set", async () => {
+    for (const options of [
+      { logSchema: "jobs" },
+      { logDurableStorage: true },
+      { deadAfter: "5s" },
+      { documents: { keep: "disk" } },
+    ] as const) {
+      const message = new RegExp(`^${Object.keys(options).join()} is for .* or to "own"`);
+      await assert.rejects(open({ memory: true, ...options }), { code: "BADCONFIG", message });
+      await (await open({ memory: true, log: "own", ...options })).close();
+    }
   });
 
   test("open rejects an invalid log option without revealing the password", async () => {
     const address = "postgres://app:hunter2@127.0.0.1:1/db";
     const refusals: [unknown, RegExp][] = [
       ["", /^log is empty/],
-      [null, /^log is null/],
+      [null, /^log of open is null/],
+      [undefined, /^log of open is undefined; set log to .* or to "own"/],
+      [{ host: undefined, port: 1 }, /^log\.host is undefined; .* PGHOST/],
+      [{ host: "127.0.0.1", port: 1, database: "" }, /^log\.database is ""; .* PGDATABASE/],
       [[address], /^log is an array/],
       [Promise.resolve(address), /^log is a promise/],
       [new Pool({ connectionString: address }), /^log is a pool or a client.*pool\.options/],

@@ -96,7 +96,6 @@ export async function runServe({ flags, unplaced, version }: ServeArguments): Pr
   const environment = systemEnvironment(logger);
   const chosen = <Name extends keyof OptionValues>(name: Name): OptionValues[Name] | undefined =>
     sources.get(name) === "default" ? undefined : values[name];
-  warnOfOwnLog(logger, loaded);
   try {
     const credentials = new NodeCredentials(loaded);
     const httpModule =
@@ -303,17 +302,6 @@ function optionHint(error: unknown): string {
   const option = conflictingOption(errorText(error));
   if (option === undefined) return "";
   return `\nOmit --${keyOf(option)} (${environmentNameOf(option)}, ${keyOf(option)} in truba.yaml), or choose another directory with --data`;
-}
-
-/** Warns of PostgreSQL options without an address, which suggest that TRUBA_LOG was forgotten. */
-function warnOfOwnLog(logger: Logger, { sources }: LoadedConfiguration): void {
-  if (sources.get("log") !== "default") return;
-  for (const name of ["logSchema", "logPasswordFile", "logDurableStorage"] as const) {
-    const source = sources.get(name) ?? "default";
-    if (source === "default") continue;
-    const text = `${keyOf(name)} is set without a database, so this node uses the built-in log; set --log to the database URL, or to "own"`;
-    logger.warn({ source }, text);
-  }
 }
 
 /** Next steps for a running node: commands to paste into another terminal, and the console. */

@@ -129,6 +129,7 @@ export function loadConfiguration(given: ConfigurationSources): LoadedConfigurat
   for (const [name, text] of flags) layers.set(name, text, `--${keyOf(name)}`);
   layers.problems.push(...unknownArgumentProblems(given.unplaced ?? []));
   checkExposure(layers, sections);
+  if (given.isForNode === true) checkLogIsSet(layers);
   if (given.isForNode === true && layers.isValid("archive"))
     layers.problems.push(...archiveProblems(layers.all(), layers.sources));
   return {
@@ -363,6 +364,19 @@ function checkLogFlag(layers: Layers, flag = ""): void {
     source: "--log",
     text: "the URL contains a password, which other users can see on the command line; use TRUBA_LOG, --log-password-file or PGPASSWORD",
   });
+}
+
+/** PostgreSQL options without an address suggest that TRUBA_LOG was forgotten. */
+function checkLogIsSet(layers: Layers): void {
+  if (layers.sources.get("log") !== "default" || !layers.isValid("log")) return;
+  for (const name of ["logSchema", "logPasswordFile", "logDurableStorage"] as const) {
+    const source = layers.sources.get(name);
+    const { parse, default: standard = "" } = options[name];
+    // A template may spell out every default.
+    if (source === undefined || layers.all()[name] === parse(standard)) continue;
+    const text = `${keyOf(name)} is for a log in PostgreSQL, but log is not set; set log to the database URL, or to "own" for the built-in log`;
+    layers.problems.push({ source, text });
+  }
 }
 
 function loadPostgres(layers: Layers, files: NamedFiles): PostgresOptions | undefined {

@@ -63,6 +63,7 @@ const table = {
   },
   logSchema: {
     ...schemaName(),
+    named: true,
     argument: "NAME",
     default: defaultSchema,
     help: "PostgreSQL schema of the log",
@@ -166,6 +167,8 @@ const table = {
   },
   join: {
     ...addresses(),
+    // Without it, a new node would found a cluster of its own.
+    named: true,
     argument: "HOST:PORT",
     help: "comma-separated client addresses of nodes in the cluster to join",
   },

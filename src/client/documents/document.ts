@@ -26,7 +26,7 @@ import { whenReady } from "../values.ts";
 import { jsonText } from "../json-value.ts";
 import { withoutLibraryIds } from "./retried-change.ts";
 import type { Time } from "../duration.ts";
-import { type NamesOf, optionsOf } from "../options.ts";
+import { type NamesOf, optionsOf, switchGuard } from "../options.ts";
 
 /**
  * One operation of a JSON Patch (RFC 6902). `path` and `from` are JSON Pointers, such as `/list/0`
@@ -65,9 +65,9 @@ export interface DocumentChangeOptions {
    * Changes the document only if it has this hash (else HASHCONFLICT). `*` means that the document
    * must exist, and `none` that it must not.
    */
-  readonly ifHash?: string | undefined;
+  readonly ifHash?: string;
   /** Reports the result, with the document as `text`, and changes nothing. */
-  readonly dryRun?: boolean | undefined;
+  readonly dryRun?: boolean;
   /**
    * Makes the change take effect once across calls and processes. Each document has its own ids. A
    * repeat within ten minutes returns the first transaction with its current verdict, and no
@@ -81,8 +81,11 @@ export interface DocumentChangeOptions {
 
 const changeNames: NamesOf<DocumentChangeOptions & CallLimits> = {
   until: true,
-  ifHash: true,
-  dryRun: true,
+  ifHash: {
+    ifMissing:
+      'pass old?.hash ?? "none", where "none" means that the document must not exist, or omit it to write without a condition',
+  },
+  dryRun: switchGuard,
   requestId: true,
   ...limitNames,
 };

@@ -8,7 +8,7 @@ import type { Int64, RequestOf } from "../../protocol/verbs/requests.ts";
 import { type BackoffOptions, backoffGiven } from "../backoff.ts";
 import { type CallLimits, limitNames, writeNames, type WriteOptions } from "../caller.ts";
 import { type Duration, momentMs, optionalDelayMs, optionalMs, type Time } from "../duration.ts";
-import { type NamesOf, optionsOf, nameGiven } from "../options.ts";
+import { type Guard, type NamesOf, optionsOf, nameGiven, switchGuard } from "../options.ts";
 import { keepNames } from "./queue-policies.ts";
 import { type DedupRule, dedupRuleFields } from "./dedup-rule.ts";
 import { type InTransaction, transactionNames } from "./transaction.ts";
@@ -139,8 +139,12 @@ export const createNames: NamesOf<CreateOptions> = { ifAbsent: true, alter: true
 /** Options of `cancel`. */
 export interface CancelTaskOptions extends WriteOptions {
   /** Only if the task is in this state now. Of a key's tasks, only the one in this state. */
-  readonly state?: TaskState | "done" | undefined;
+  readonly state?: TaskState | "done";
 }
+
+const stateGuard: Guard = { ifMissing: "pass a state, or omit it for a task in any state" };
+
+export const cancelNames: NamesOf<Pick<CancelTaskOptions, "state">> = { state: stateGuard };
 
 /** Options of `move`. Omitted settings stay unchanged; `delay: 0` ends the task's delay. */
 export interface MoveOptions extends WriteOptions, TaskChanges {}
@@ -148,9 +152,9 @@ export interface MoveOptions extends WriteOptions, TaskChanges {}
 /** Options of a move in an atomic group. */
 export type TaskChanges = {
   /** Only if the task is in this state now; otherwise NOTASK. */
-  readonly state?: "waiting" | "delayed" | "dead" | undefined;
+  readonly state?: "waiting" | "delayed" | "dead";
   /** Another queue, by its name or definition. With several partitions it needs the same `{tag}`. */
-  readonly to?: string | { readonly name: string } | undefined;
+  readonly to?: string | { readonly name: string };
   /** The task's new priority. */
   readonly priority?: Int64 | undefined;
   /** Its new delay, from now; 0 ends a delay. */
@@ -160,8 +164,8 @@ export type TaskChanges = {
 };
 
 export const changeNames: NamesOf<TaskChanges> = {
-  state: true,
-  to: true,
+  state: stateGuard,
+  to: { ifMissing: "pass a queue, or omit it to keep the task in its queue" },
   priority: true,
   delay: true,
   at: true,
@@ -171,20 +175,28 @@ export const moveNames: NamesOf<MoveOptions> = { ...changeNames, ...writeNames }
 /** Options of `revive`. At most one of `task`, `key` and `match` selects tasks; the default is all. */
 export interface ReviveOptions extends WriteOptions {
   /** Only the task with this number. */
-  readonly task?: number | undefined;
+  readonly task?: number;
   /** Only the newest dead task with this key. */
-  readonly key?: string | undefined;
+  readonly key?: string;
   /** Only the tasks that `peek` finds with this text. */
-  readonly match?: string | undefined;
+  readonly match?: string;
   /** Keeps the count of deliveries, so that a task at its limit gets one more attempt. */
   readonly keepDeliveries?: boolean | undefined;
 }
 
+const reviveGuard: Guard = { ifMissing: "pass a value, or omit it to revive every dead task" };
+
 export const reviveNames: NamesOf<ReviveOptions> = {
   keepDeliveries: true,
-  task: true,
-  key: true,
-  match: true,
+  task: reviveGuard,
+  key: reviveGuard,
+  match: reviveGuard,
+  ...writeNames,
+};
+
+export const purgeNames = {
+  state: { ifMissing: 'pass "waiting", "dead" or "done"' },
+  keepDelayed: switchGuard,
   ...writeNames,
 };
 

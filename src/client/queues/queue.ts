@@ -28,6 +28,7 @@ import { handlerGiven, optionsOf } from "../options.ts";
 import { eventsOf, type EventsOptions, type SeenEvents } from "./queue-events.ts";
 import {
   type CancelTaskOptions,
+  cancelNames,
   createNames,
   type CreateOptions,
   moveNames,
@@ -42,6 +43,7 @@ import {
   pushRequest,
   pushOptionsOf,
   moveRequest,
+  purgeNames,
   reviveNames,
   type ReviveOptions,
   type SearchOptions,
@@ -272,7 +274,7 @@ export class Queue<In, Out = In, Result = unknown, ResultInput = unknown> {
    * @example await emails.cancel({ key: "order-7" });
    */
   async cancel(task: TaskName, options?: CancelTaskOptions): Promise<boolean> {
-    const given = optionsOf(options, { state: true, ...writeNames }, "cancel");
+    const given = optionsOf(options, { ...cancelNames, ...writeNames }, "cancel");
     const request = { ...taskRequest(this.name, task), ...present({ state: given.state }) };
     return (await this.#caller.callOnTask("queue.cancel", request, given)).cancelled;
   }
@@ -490,11 +492,11 @@ export class Queue<In, Out = In, Result = unknown, ResultInput = unknown> {
    */
   async purge(
     options?: {
-      readonly state?: "waiting" | "dead" | "done" | undefined;
-      readonly keepDelayed?: boolean | undefined;
+      readonly state?: "waiting" | "dead" | "done";
+      readonly keepDelayed?: boolean;
     } & WriteOptions,
   ): Promise<number> {
-    const given = optionsOf(options, { state: true, keepDelayed: true, ...writeNames }, "purge");
+    const given = optionsOf(options, purgeNames, "purge");
     const { state, keepDelayed } = given;
     const request = { queue: this.name, ...present({ state, keepDelayed }) };
     return (await this.#caller.call("queue.purge", request, given)).count;

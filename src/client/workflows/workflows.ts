@@ -33,7 +33,7 @@ import { type Duration, optionalMs } from "../duration.ts";
 import type { Running } from "../feed-reader.ts";
 import { jsonText } from "../json-value.ts";
 import type { SessionKeeper } from "../sessions/session-keeper.ts";
-import { handlerGiven, nameGiven, optionsOf } from "../options.ts";
+import { handlerGiven, nameGiven, type NamesOf, optionsOf, switchGuard } from "../options.ts";
 import { readWithRetry, waitMs } from "../queues/queue-events.ts";
 import { Schedules, sharedByFirings } from "../schedules.ts";
 import {
@@ -101,14 +101,14 @@ export interface RetryOptions extends WriteOptions {
    * Repeats exactly these calls, as `get` names them. All other calls keep their outcomes. If calls
    * of two types share a name, put the type first, as in `step:charge`.
    */
-  readonly only?: readonly string[] | undefined;
+  readonly only?: readonly string[];
   /**
    * Repeats the call with this name, and all calls that were made after it ended, even successful
    * ones. Nothing is undone.
    */
-  readonly from?: string | undefined;
+  readonly from?: string;
   /** Lists what the retry would do, instead of doing it. Default false. */
-  readonly dryRun?: boolean | undefined;
+  readonly dryRun?: boolean;
 }
 
 /** The result of `retry` with `dryRun`. */
@@ -189,7 +189,13 @@ export type StoredValue<T> = T extends object
   ? { [Key in keyof Recorded<T>]: Recorded<T>[Key] }
   : T;
 
-const retryNames = { force: true, only: true, from: true, dryRun: true, ...writeNames } as const;
+const retryNames: NamesOf<RetryOptions> = {
+  force: true,
+  only: { ifMissing: "pass the names of calls, or omit it to repeat every failed call" },
+  from: { ifMissing: "pass the name of a call, or omit it to repeat every failed call" },
+  dryRun: switchGuard,
+  ...writeNames,
+};
 const runListNames = { state: true, prefix: true, newest: true, ...listNames } as const;
 const startNames = { ...newRunNames, ...writeNames, ...transactionNames };
 

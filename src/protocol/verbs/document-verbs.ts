@@ -34,13 +34,13 @@ const pageCount = count("maximum number of results (100); a page has at most 1,0
   example: 100,
 }).option("COUNT");
 const conditions = {
-  ifHash: text(
-    "only if the document has this hash; * = if it exists, none = if it does not",
-  ).option("IFHASH"),
+  ifHash: text("only if the document has this hash; * = if it exists, none = if it does not").guard(
+    "IFHASH",
+  ),
   untilFinal: flag(
     "respond when the verdict is final; the connection's later requests wait",
   ).option("FINAL"),
-  dryRun: flag("show the result without changing the document").option("DRYRUN"),
+  dryRun: flag("show the result without changing the document").guard("DRYRUN"),
   requestId: text(
     "request id: a repeat within ten minutes returns the first transaction, without a hash",
   ).option("REQUEST"),

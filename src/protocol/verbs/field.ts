@@ -67,6 +67,8 @@ export interface FieldFacts extends Details {
   readonly optional?: boolean;
   /** As a command argument, `NONE` stands for `null`. */
   readonly nullable?: boolean;
+  /** An optional condition or selector. `null` is refused, since the request would do more. */
+  readonly isGuard?: boolean;
   readonly choices?: readonly string[];
   readonly item?: FieldFacts;
   /** An `object` has `members`, a map's `item`, or `variants`. With none of them it is any JSON. */
@@ -86,6 +88,11 @@ export class Field<Value = unknown> {
   /** Makes this field a request option with the keyword `word`. */
   option(word: string, help = this.facts.help): Field<Value | undefined> {
     return this.with({ word, help }).optional();
+  }
+
+  /** Like {@link option}, for a condition or selector: see {@link FieldFacts.isGuard}. */
+  guard(word: string, help = this.facts.help): Field<Value | undefined> {
+    return this.with({ isGuard: true }).option(word, help);
   }
 
   optional(): Field<Value | undefined> {

@@ -339,7 +339,7 @@ export const queueVerbs = defineVerbs(common, {
     request: {
       queue,
       ...target,
-      state: choice(listedStates, "cancel the task only if it is in this state").option("STATE"),
+      state: choice(listedStates, "cancel the task only if it is in this state").guard("STATE"),
     },
     response: { cancelled: flag("false if the queue has no such task") },
     errors: ["NOQUEUE"],
@@ -352,14 +352,14 @@ export const queueVerbs = defineVerbs(common, {
     request: {
       queue,
       ...target,
-      to: queue.option("TO", "target queue, which must have the same {tag}"),
+      to: queue.guard("TO", "target queue, which must have the same {tag}"),
       priority: priority.option("PRIORITY"),
       delayMs: delayMs.option("DELAY", "new delay, counted from now; 0 removes the delay"),
       atMs: pushOptions.atMs,
       state: choice(
         ["waiting", "delayed", "dead"],
         "move the task only if it is in this state",
-      ).option("STATE"),
+      ).guard("STATE"),
     },
     response: { moved: flag("always true") },
     errors: [...pushErrors, "NOTASK", "TASKLEASED", "CROSSSLOT", "EXISTS"],
@@ -470,8 +470,8 @@ export const queueVerbs = defineVerbs(common, {
       state: choice(
         ["waiting", "dead", "done"],
         "tasks to delete: waiting (default; includes delayed tasks), dead, or done (includes all results and events)",
-      ).option("STATE"),
-      keepDelayed: flag("delete the waiting tasks, but not the delayed ones").option("KEEPDELAYED"),
+      ).guard("STATE"),
+      keepDelayed: flag("delete the waiting tasks, but not the delayed ones").guard("KEEPDELAYED"),
     },
     response: { count: count("number of tasks deleted") },
     errors: ["NOQUEUE"],
@@ -537,9 +537,9 @@ export const queueVerbs = defineVerbs(common, {
     help: "Requeue the dead tasks of a queue, including those in its dead-letter queue.",
     request: {
       queue,
-      task: task.option("TASK", "revive only this task"),
-      key: key.option("KEY", "revive only the newest dead task with this key"),
-      match,
+      task: task.guard("TASK", "revive only this task"),
+      key: key.guard("KEY", "revive only the newest dead task with this key"),
+      match: match.with({ isGuard: true }),
       keepDeliveries: flag(
         "keep the count of deliveries, so that a task at its limit gets one more attempt",
       ).option("KEEPDELIVERIES"),

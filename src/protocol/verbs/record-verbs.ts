@@ -9,7 +9,7 @@ const key = text(`key of the record, 1 to ${limits.recordKeyMaxBytes} bytes`, {
 });
 const value = bytes("value of the record");
 const version = count("version of the record; 0 = it does not exist", { example: 12 });
-const ifVersion = count("write only if the record has this version; 0 = it must not exist").option(
+const ifVersion = count("write only if the record has this version; 0 = it must not exist").guard(
   "IFVERSION",
 );
 const expiryMs = duration("time after which the record expires", {
@@ -36,8 +36,8 @@ export const recordVerbs = defineVerbs(common, {
     request: {
       key,
       value,
-      ifAbsent: flag("write only if the record does not exist").option("NX"),
-      ifPresent: flag("write only if the record exists").option("XX"),
+      ifAbsent: flag("write only if the record does not exist").guard("NX"),
+      ifPresent: flag("write only if the record exists").guard("XX"),
       ifVersion,
       expiryMs: expiryMs.option("PX"),
     },

@@ -27,7 +27,7 @@ const requestChecks = new Map(verbNames.map((verb) => [verb, requestCheck(verbs[
 
 /**
  * Returns the request without the fields that are not given. `null` means "not given", unless the
- * field is nullable. Throws TrubaError with the code of the field, by default BADVALUE.
+ * field is nullable or a guard. Throws TrubaError with the code of the field, by default BADVALUE.
  */
 export function checkedRequest<Request extends object>(verb: Verb, request: Request): Request {
   return must(requestChecks.get(verb))(request);
@@ -44,8 +44,8 @@ export function fieldsCheck(fields: readonly VerbField[]): FieldsCheck {
   const required = fields.filter(({ optional }) => optional !== true);
   const rules = new Map(
     fields.map((field) => {
-      const { name, optional = false, nullable = false } = field;
-      return [name, { optional, nullable, check: valueCheck(field, name) }];
+      const { name, optional = false, nullable = false, isGuard = false, help } = field;
+      return [name, { optional, nullable, isGuard, help, check: valueCheck(field, name) }];
     }),
   );
   return (values) => {
@@ -57,6 +57,8 @@ export function fieldsCheck(fields: readonly VerbField[]): FieldsCheck {
       const value: unknown = values[name];
       if (!rule.optional) requiredCount++;
       if (value === null && rule.nullable) continue;
+      if (value === null && rule.isGuard)
+        throw new TrubaError("BADVALUE", `${name} is null; give it a value (${rule.help})`);
       if (rule.optional && (value === undefined || value === null)) given = without(given, name);
       else rule.check(value);
     }

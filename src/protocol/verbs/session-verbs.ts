@@ -106,7 +106,7 @@ const provisional = flag(
   "true if losing this delivery does not count. With alone, send a touch with begin before starting it",
 ).optional();
 const extras = { traceparent: traceparent.optional(), failures, run, alone, provisional };
-const ofKind = kind.option("KIND", "fail unless the session has this kind");
+const ofKind = kind.guard("KIND", "fail unless the session has this kind");
 
 /** The ways in which a turn can end. Each is encoded as its index in this list. */
 export const turnEnds = ["hold", "sleep", "retry", "release", "dead", "delete"] as const;

@@ -309,8 +309,8 @@ export const retryRequest = {
     {
       format: (field, label) => checkedLabel(field, label, 2 * limits.callNameMaxBytes),
     },
-  ).option("FROM"),
-  only: json("repeat exactly these calls, as a JSON array of their names").option("ONLY"),
+  ).guard("FROM"),
+  only: json("repeat exactly these calls, as a JSON array of their names").guard("ONLY"),
 };
 export const retryErrors = [
   "NORUN",

@@ -57,8 +57,11 @@ function refuseIgnoredLimits(route: Route, headers: HttpCall["headers"], query: 
       "BADVALUE",
       `${method} ${path} has no dry-run parameter, and nothing was changed; ${dryRunHint}`,
     );
-  if (body?.json?.["only"] !== undefined && (query["only"] ?? query["only[]"]) !== undefined)
-    throw new TrubaError("BADVALUE", "only belongs in the JSON body; nothing was changed");
+  for (const given in query) {
+    const name = given.replace(/\[\]$/, "");
+    if (route.query?.[name] === undefined && body?.json?.[name]?.facts?.isGuard === true)
+      throw new TrubaError("BADVALUE", `${name} belongs in the JSON body; nothing was changed`);
+  }
 }
 
 /** Other routes without `Idempotency-Key` are safe to retry: undelivered items are released. */

@@ -7,7 +7,9 @@ import { Field, type FieldFacts, type Fields, list, text } from "../../protocol/
 const callNames = list(
   text("name of a call, as in steps"),
   "repeat exactly these calls, and keep the outcomes of all others",
-).optional();
+)
+  .with({ isGuard: true })
+  .optional();
 
 /** The fields as such a route has them: those of type `json` are any value, at any depth. */
 export function jsonValueFields(fields: Fields): Fields {

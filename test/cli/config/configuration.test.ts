@@ -160,6 +160,20 @@ suite("configuration", () => {
 });
 
 suite("options", () => {
+  test("an empty value for the place of the data is refused, in a variable and in the file", () => {
+    for (const name of ["log", "logSchema", "archive", "archiveEndpoint", "join"] as const) {
+      const isEmpty = new RegExp(`${keyOf(name)} is empty; it must be`);
+      refuses({ environment: { [environmentNameOf(name)]: "" } }, isEmpty);
+      refuses({ file: `${keyOf(name)}: null` }, isEmpty);
+    }
+  });
+
+  test("PostgreSQL options are refused unless log is set", () => {
+    const flags = { logSchema: "jobs" };
+    refuses({ flags }, /^--log-schema: .* but log is not set; .* or to "own"/);
+    assert.deepEqual(problems({ flags: { ...flags, log: "own" } }), []);
+  });
+
   test("listening on a non-loopback address without tokens requires --insecure", () => {
     for (const listen of [
       "0.0.0.0:8765",

@@ -63,6 +63,12 @@ describe("the shell", { skip: notBuilt, concurrency: 2 }, () => {
     }
   });
 
+  test("an empty TRUBA_ADDRESS does not select the default address", async () => {
+    const { code, stderr } = await run(["queue", "list"], { environment: { TRUBA_ADDRESS: "" } });
+    assert.match(stderr, /TRUBA_ADDRESS is ""; it must be HOST:PORT/);
+    assert.equal(code, 2);
+  });
+
   test("a popped task stays leased for a later command", async () => {
     await post("queue.create", { queue: "jobs" });
     assert.match(await succeeds("queue push jobs -5"), /^Pushed task \d+ to queue "jobs"\.\n$/);

@@ -147,7 +147,7 @@ suite("programs with an archive", { skip: notBuilt }, () => {
     place.setStore("down");
     const text = `${push} setTimeout(() => db.close(), 300);
       await db.archived().catch(({ code }) => console.log(code));`;
-    await using script = place.script({ shared: "client", archive: undefined }, text);
+    await using script = place.script({ shared: "client", archive: false }, text);
     assert.deepEqual([(await script.ended).code, script.text], [0, "CLOSED\n"]);
   });
 
@@ -211,7 +211,7 @@ suite("programs with an archive", { skip: notBuilt }, () => {
     for await (const _ of db.backup());
     await eventually(() => valueFile() !== undefined);
     await db.close();
-    await using unarchived = await place.open({ archive: undefined });
+    await using unarchived = await place.open({ archive: false });
     await unarchived.queue("default").push("late");
     await unarchived.close();
     fs.rmSync(join(wal, must(valueFile())));
@@ -243,7 +243,7 @@ suite("programs with an archive", { skip: notBuilt }, () => {
     using place = new Place();
     await (await place.open()).close();
     fs.cpSync(place.data, join(place.path, "trial"), { recursive: true });
-    await (await place.open({ archive: undefined }, "trial")).close();
+    await (await place.open({ archive: false }, "trial")).close();
     place.setStore("down");
     assert.match((await place.shell("recover --data trial --to new")).stdout, /dry run/);
   });
@@ -284,7 +284,7 @@ suite("truba serve with an archive", { skip: notBuilt }, () => {
 
   test("a store that never answers does not make the stop time out", async () => {
     using place = new Place();
-    await (await place.open({ archive: undefined })).close();
+    await (await place.open({ archive: false })).close();
     await using silent = createServer((socket) => socket.on("error", () => {}).resume());
     const port = await freePort();
     await once(silent.listen(port, "127.0.0.1"), "listening");

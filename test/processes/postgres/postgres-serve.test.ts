@@ -76,15 +76,6 @@ suite("serving on PostgreSQL", { skip: noPostgres || notBuilt, concurrency: true
     }
   });
 
-  test("a server warns of PostgreSQL options when no database is configured", async () => {
-    await using node = await ServerProcess.start({
-      data: place(),
-      flags: ["--log-schema", "jobs"],
-    });
-    const { stdout, stderr } = await node.end("SIGTERM");
-    assert.match(stdout + stderr, /log-schema is set without a database/);
-  });
-
   test("an unprivileged role connects with a password file after an owner runs the printed SQL", async () => {
     const password = " p@ss/%41 ö";
     await server.sql(`CREATE ROLE "App" LOGIN PASSWORD '${password}'`);

@@ -75,6 +75,29 @@ const refusals: Readonly<Record<string, readonly Exchange[]>> = {
     [get("/v1/batch"), "405 BADMETHOD"],
     [http("TRACE", "/"), "405 BADMETHOD"],
   ],
+  "conditions and selectors without a value": [
+    ...Object.entries({
+      "record.set": [{ key: "r", value: "" }, "ifVersion ifAbsent ifPresent"],
+      "record.delete": [{ key: "r" }, "ifVersion"],
+      "queue.revive": [{ queue: "q" }, "task key match"],
+      "queue.purge": [{ queue: "q" }, "state keepDelayed"],
+      "queue.cancel": [{ queue: "q", task: 1 }, "state"],
+      "queue.move": [{ queue: "q", task: 1 }, "state to"],
+      "session.remove": [{ session: "{t}00000000000000ff" }, "kind"],
+      "workflow.retry": [{ workflow: "w", id: "r" }, "only from"],
+    } as const).flatMap(([verb, [request, names]]) =>
+      each(names.split(" "), (name) => [
+        post(`/v1/${verb}`, { ...request, [name]: null }),
+        bad,
+        new RegExp(`^${name} is null; give it a value`),
+      ]),
+    ),
+    [batch(set("r", { ifVersion: null })), bad, /ifVersion is null/],
+    [post(`${queue}/revive`, { key: null }), bad, /key is null/],
+    [post(`${runs}/r/retry`, { only: null }), bad, /only is null/],
+    ...each(["key", "match"], (name) => [post(`${queue}/revive`, { [name]: "" }), bad]),
+    [post(`${queue}/revive?key=`, {}), bad, /key belongs in the JSON body/],
+  ],
   bodies: [
     [body("{}", "text/plain"), badType],
     [body("{}", "text/json"), badType],

@@ -104,7 +104,7 @@ suite("HTTP: workflow runs as resources", () => {
     const calls = [{ name: "charge", state: "done", effect: "repeat", key: "new" }];
     await play([
       [post(`${run}/dryrun`, { only: ["charge"] }), 200, { calls, omitted: 0 }],
-      [post(`${run}/dryrun`, { only: null }), 200, { omitted: 0 }],
+      [post(`${run}/dryrun`, { only: null }), "400 BADVALUE"],
       [get(run), 200, { state: "failed" }],
       [post(`${run}/retry`, { only: ["charge"] }), 200, { state: "running" }],
       [del(run), 200],

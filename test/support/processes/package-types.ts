@@ -175,6 +175,22 @@ const optionTypes = exportsOf(repository, "src/index.ts")
       : name,
   );
 
+/** The options that need a value. */
+const guards: Readonly<Record<string, string>> = {
+  ArchiveOptions: '"endpoint"',
+  CancelTaskOptions: '"state"',
+  DeleteOptions: '"ifVersion"',
+  DocumentChangeOptions: '"ifHash" | "dryRun"',
+  ListenOptions: '"tokens"',
+  MemoryOptions: '"archive" | "log" | "logSchema"',
+  MoveOptions: '"state" | "to"',
+  OpenOptions: '"archive" | "log" | "logSchema"',
+  RetryOptions: '"only" | "from" | "dryRun"',
+  ReviveOptions: '"task" | "key" | "match"',
+  SetOptions: '"ifVersion" | "ifAbsent" | "ifPresent"',
+  TaskChanges: '"state" | "to"',
+};
+
 const current = `
 type Same<A, B> = (<T>() => T extends A ? 1 : 2) extends <T>() => T extends B ? 1 : 2 ? true : false;
 declare function typeOf<Value>(value: Value): { is<Wanted>(same: Same<Value, Wanted>): void };
@@ -207,13 +223,12 @@ typeOf(await db.workflows("w", { result }).result("id")).is<Receipt>(true);
 typeOf((await typed.get("id")).result).is<Receipt | undefined>(true);
 typeOf((await typed.get("id")).input).is<Email | undefined>(true);
 
-// With exactOptionalPropertyTypes too, each option accepts undefined.
+// With exactOptionalPropertyTypes too, each option accepts undefined, except those that need a value.
 type Refusing<Options> = { [Name in keyof Options]-?: {} extends Pick<Options, Name> ? undefined extends Required<Options>[Name] ? never : Name : never }[keyof Options];
-${optionTypes.map((name) => `true satisfies [Refusing<truba.${name}>] extends [never] ? true : ["${name}", Refusing<truba.${name}>];`).join("\n")}
+${optionTypes.map((name) => `true satisfies Same<Refusing<truba.${name}>, ${guards[name] ?? "never"}> extends true ? true : ["${name}", Refusing<truba.${name}>];`).join("\n")}
 
 await emails.push({ to: "ann" }, { keepDone: { for: undefined, count: 1 } });
 await emails.count({ priority: undefined });
-await emails.purge({ state: undefined, keepDelayed: undefined });
 await db.document("plan").conflicts({ count: undefined });
 await db.finishUpgrade({ without: undefined });
 await db.atomic((group) => group.sessions("s").new("", { tag: undefined }));

@@ -57,7 +57,7 @@ export async function runBackup(file: string, flags: BackupFlags): Promise<void>
 async function sourceOf(file: string, flags: BackupFlags, notes: string[]): Promise<BackupStream> {
   const { hasAddress, data, log = flags.logSchema } = flags;
   if (data === undefined && log === undefined) {
-    if (hasAddress || process.env[addressVariable]) return backupOfAnyNode(flags, notes);
+    if (hasAddress || addressVariable in process.env) return backupOfAnyNode(flags, notes);
     const address = await nodeToBackUp(flags);
     if (address !== undefined) return backupOfNode({ ...flags, address });
   }
