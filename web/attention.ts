@@ -163,7 +163,10 @@ export function clusterFindings(status: NodeStatus): Finding[] {
       ? bad(to, `The disk of ${node} is full: writes are rejected until space is freed`)
       : isDiskLow && mild(to, `The disk of ${node} has only ${sizeText(disk.freeBytes)} free`),
     memory.full
-      ? bad(to, "Memory is full: new data is rejected until you delete some or raise --max-memory")
+      ? bad(
+          to,
+          "Memory is full: new data is rejected until you delete some or give the node more memory",
+        )
       : memory.percent >= memoryWarningPercent &&
         mild(to, `The memory of ${node} is ${memory.percent} % full`),
     ...nodes.map(({ name, health }) => health === "down" && bad(to, `The node ${name} is down`)),

@@ -48,7 +48,7 @@ export class WorkWatch {
     if (keeping.size > 0)
       warnings.set(
         "keeping",
-        `memory has no room for more results; work waits until the kept results and events of ${listed(keeping)} expire. To go on now, raise max-memory, or drop them with "truba queue purge NAME --state done"`,
+        `memory has no room for more results; work waits until the kept results and events of ${listed(keeping)} expire. To go on now, give the node more memory, or drop them with "truba queue purge NAME --state done"`,
       );
     if (pinning.size > 0)
       warnings.set(

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { limits } from "../../src/base/limits.ts";
-import { session } from "../../src/client/definitions.ts";
+import { session, text as asText } from "../../src/client/definitions.ts";
 import { Gate, pluck } from "../support/checks.ts";
 import { RunningWork } from "./running-work.ts";
 import { nameOn, partitions, SpreadWorld } from "./spread-world.ts";
@@ -161,7 +161,7 @@ suite("Q28, S15: a worker keeps its work when its node goes away", () => {
         const tag = must(tags[0]);
         const [removed] = await db.sessions("orders").list({ tag });
         const [cancelled] = await db.queue(`{${tag}}jobs`).peek({ state: "leased" });
-        const own = await db.sessions("orders").new();
+        const own = await db.sessions("orders", { record: asText() }).new();
         const restarted = world.restart("a", "kill", 500);
         await world.pass(100);
         world.network.partition("client", "a");
@@ -175,7 +175,7 @@ suite("Q28, S15: a worker keeps its work when its node goes away", () => {
         world.network.healAll();
         await world.pass(6_000);
         assert.deepEqual(work.aborted.sort(), [`session ${tag}`, `step ${tag}`, `task ${tag}`]);
-        assert.deepEqual(pluck(own.signals, "record").map(String), ["news"]);
+        assert.deepEqual(pluck(own.signals, "record"), ["news"]);
       },
       full,
     ));

@@ -71,7 +71,7 @@ function delayWarning(node: Node): string | undefined {
 
 function delayReason(node: Node): string | undefined {
   if (node.cluster.database?.trouble !== undefined) return "the database is unavailable";
-  if (node.memory.refuses) return "memory is full; remove data, or raise max-memory";
+  if (node.memory.refuses) return "memory is full; remove data, or give the node more memory";
   return node.condition === "diskfull" ? "the disk of this node is full" : undefined;
 }
 

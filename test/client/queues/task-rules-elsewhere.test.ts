@@ -1,6 +1,7 @@
 /** The rules of single tasks hold through a node without a replica, and in a restored backup. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
+import { text } from "../../../src/client/definitions.ts";
 import { must } from "../../../src/base/assert.ts";
 import type { Truba } from "../../../src/client/truba.ts";
 import { partitionOfSlot, slotOfAscii } from "../../../src/slots/slots.ts";
@@ -38,13 +39,13 @@ async function fill(db: Truba, name: string): Promise<void> {
 }
 
 async function check(db: Truba, name: string): Promise<void> {
-  const jobs = db.queue(name);
+  const jobs = db.queue(name, { result: text() });
   const counts = { ...noTasks, delayed: 1, dead: 1 };
   assert.deepEqual(await jobs.count({ priority: 5n }), { ...counts, waiting: 2 });
   assert.equal(await jobs.purge({ keepDelayed: true }), 3);
   for (const taken of [{ key: "done" }, { key: "dead" }, timed])
     assert.equal((await jobs.push("", taken)).duplicate, true);
-  assert.equal(String(await jobs.result({ key: "done" })), large);
+  assert.equal(await jobs.result({ key: "done" }), large);
 
   const { task } = await jobs.push("", {
     ...pending,

@@ -84,7 +84,7 @@ chats.work(async (ctx) => {
   typeOf(await ctx.task("ask", calls, { prompt: "?" }, { group: "g" })).is<number>(true);
   await ctx.task("ask", calls, { prompt: "?" }, { undo: (n) => typeOf(n).is<number>(true), grace: "1m" });
   typeOf(await ctx.task("ask", calls, { prompt: "?" }, { undo: (n) => typeOf(n).is<number | undefined>(true), undoUnfinished: true })).is<number>(true);
-  await ctx.task("ask", "raw", "?", { undo: (bytes) => typeOf(bytes).is<Uint8Array | undefined>(true), undoUnfinished: true });
+  await ctx.task("ask", "raw", "?", { undo: (result) => typeOf(result).is<unknown>(true), undoUnfinished: true });
   // @ts-expect-error
   await ctx.task("ask", calls, { prompt: 7 });
 });

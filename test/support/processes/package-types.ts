@@ -121,7 +121,7 @@ await db.atomic((group) => {
 });
 const annotated: [truba.Task<Email>, truba.Consumer<Email>, truba.Queue<Email, Email, Receipt>] =
   [letter, letters.consume(), letters];
-const defined: truba.QueueDefinition<string, Uint8Array, Receipt> = truba.queue("q", { result });
+const defined: truba.QueueDefinition<string, truba.ParsedValue, Receipt> = truba.queue("q", { result });
 function answer<T>(make: () => Promise<T>) {
   db.queue(truba.queue("q", { result: truba.json<T>() })).work(make);
   emails.work(make);
