@@ -158,7 +158,7 @@ export class Truba implements AsyncDisposable {
   queue<S extends Schema = undefined, R extends Schema = undefined>(
     name: string,
     options: QueueOptions<S, R> | undefined,
-  ): Queue<InOf<S>, OutOf<S>, OutOf<R>, InOf<R, unknown>>;
+  ): Queue<InOf<S>, OutOf<S>, OutOf<R, unknown>, InOf<R, unknown>>;
   queue(name: string): Queue<RawIn, ParsedValue>;
   queue<In, Out>(...given: unknown[]): Queue<In, Out> {
     const defined = queueOf(given) as QueueDefinition<In, Out>;

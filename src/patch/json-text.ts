@@ -88,11 +88,15 @@ export function inexactNumber(text: string, acceptsLongForms = false): string | 
 export function refuseInexact(text: string, what: string, acceptsLongForms = false): void {
   const inexact = inexactNumber(text, acceptsLongForms);
   if (inexact === undefined) return;
+  const digits =
+    inexact.length > shownDigitsMaxCount ? `${inexact.slice(0, shownDigitsMaxCount)}…` : inexact;
   throw new TrubaError(
     "BADVALUE",
-    `${what} has the number ${inexact}, which would become ${Number(inexact)}; send it as a string`,
+    `${what} has the number ${digits}, which would become ${Number(inexact)}; send it as a string`,
   );
 }
+
+const shownDigitsMaxCount = 60;
 
 /** Only a number with more than 15 digits, or an exponent of three, can be inexact. */
 const mayBeInexact = /(?:^|[:,[])\s*-?(?:[\d.]{16}|[\d.]+[eE][+-]?\d{3})/;

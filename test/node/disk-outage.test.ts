@@ -236,7 +236,7 @@ suite("an outage on a full disk (P8)", () => {
   test("the failure of a session is stored without its text", async () => {
     const world = await openWorld(8);
     const jobs = clientOf(world).sessions("job");
-    const id = await world.clock.drive(jobs.start("a"));
+    const id = await world.clock.drive(jobs.start(["a"]));
     await leave(world, 10_000);
     const backoff = { first: "1h", max: "1h" } as const;
     jobs.handle({ backoff, onError() {} }, () => Promise.reject(new Error("service down")));

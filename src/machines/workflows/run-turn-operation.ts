@@ -70,8 +70,13 @@ export function checkedJson(
   if (text === undefined) return undefined;
   const bytes = Buffer.byteLength(text);
   if (bytes > maxBytes) throw tooLarge(field, bytes, maxBytes);
-  const value = parseJson(text, field);
-  refuseInexact(text, field, true);
+  return parseJson(text, field);
+}
+
+/** As {@link checkedJson}, for a value that any language may send to a run's JavaScript. */
+export function checkedValue(field: string, text: string | undefined): Json | undefined {
+  const value = checkedJson(field, text);
+  if (text !== undefined) refuseInexact(text, field, true);
   return value;
 }
 

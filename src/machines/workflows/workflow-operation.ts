@@ -19,7 +19,7 @@ import { carryOperation } from "./carried-parts.ts";
 import { askOperation, checkedQuestion, forgetOperation } from "./questions/ask-operation.ts";
 import { namingRetryOf, namingRetryOperation } from "./retry/retry-operation.ts";
 import { slotOfRun } from "./run-row.ts";
-import { checkedJson, failOperation, turnOperation } from "./run-turn-operation.ts";
+import { checkedValue, failOperation, turnOperation } from "./run-turn-operation.ts";
 import {
   type Start,
   definitionLayout,
@@ -180,7 +180,7 @@ export function checkedStart(request: RequestOf<"workflow.start">, tag: string):
 }
 
 function checksumOfInput(field: string, input: string | undefined): number {
-  const value = checkedJson(field, input);
+  const value = checkedValue(field, input);
   return value === undefined ? 0 : checksum(Buffer.from(canonicalText(value)));
 }
 
@@ -194,7 +194,7 @@ function cancelOperation(request: RequestOf<"workflow.cancel">): Operation {
 }
 
 function signalOperation(request: RequestOf<"workflow.signal">): Operation {
-  checkedJson("data", request.data);
+  checkedValue("data", request.data);
   if (request.start !== undefined) return startingSignalOperation(request, request.start);
   if (request.version !== undefined || request.create === true)
     throw new TrubaError("BADVALUE", "version and create apply only to a signal with start");

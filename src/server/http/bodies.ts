@@ -10,7 +10,7 @@ import { TrubaError, errorText } from "../../base/errors.ts";
 import { readText } from "../../base/files/user-text.ts";
 import { limits } from "../../base/limits.ts";
 import { shown } from "../../base/shown-value.ts";
-import { refuseInexact, repeatedName } from "../../patch/json-text.ts";
+import { inexactNumber, refuseInexact, repeatedName } from "../../patch/json-text.ts";
 import type { ServerContext } from "../server-context.ts";
 import { Refusal } from "./problem.ts";
 import type { RouteBody } from "./route.ts";
@@ -136,7 +136,8 @@ export function parseJson(bytes: Uint8Array): unknown {
       `the body of ${bytes.length} bytes is not JSON: ${errorText(error)}`,
     );
   }
-  refuseInexact(text, "the body", true);
+  // A number that overflows is refused later, with the name of its field.
+  if (Number.isFinite(Number(inexactNumber(text, true)))) refuseInexact(text, "the body", true);
   const repeated = repeatedName(text);
   if (repeated === undefined) return value;
   throw new TrubaError("BADJSON", `the body has the name ${shown(repeated)} twice in one object`);

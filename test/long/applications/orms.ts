@@ -184,7 +184,7 @@ await root.${begin}(async (tx) => {
 });
 
 const first = await jobs.pop({ wait: "1m" });
-assert.ok(first !== undefined && bytes.equals(first.value));
+assert.ok(first !== undefined && bytes.equals(first.bytes()));
 assert.equal(first.group, group);
 for (const text of ["", "a", "b", group, "c"]) assert.equal((await jobs.pop({ wait: "1m" }))?.text(), text);
 assert.deepEqual([(await carts.list()).length, (await orders.list()).length], [1, 1]);

@@ -52,11 +52,11 @@ const app = `
   const take = async () => {
     const task = await queue.pop({ wait: "1s" });
     if (task === undefined) return;
-    tell("settles", task.value);
+    tell("settles", task.text());
     const code = await task.ack().then(() => "", (error) => error.code);
     // The tasks of a lost connection return to their queue.
     if (code !== "" && code !== "LEASELOST") throw new Error(code);
-    tell(code === "" ? "settled" : "lost", task.value);
+    tell(code === "" ? "settled" : "lost", task.text());
   };
   const again = async (step) => {
     while (going) await step();
@@ -219,7 +219,7 @@ export async function tasksIn(directory: string, folder = "data"): Promise<strin
     const queue = db.queue("default");
     await Promise.all(Array.from({ length: 64 }, async () => {
       for (let task; (task = await queue.pop()) !== undefined; await task.ack())
-        console.log("task " + task.value);
+        console.log("task " + task.text());
     }));
     await db.close();
     console.log("all");`,

@@ -242,7 +242,7 @@ async function moveSmallTasks(db: Truba): Promise<void> {
   await db.atomic((group) => {
     for (const task of tasks) {
       group.ack(task);
-      group.queue(queue(movedQueue)).push(task.value);
+      group.queue(queue(movedQueue)).push(task.bytes());
     }
   });
 }

@@ -1,4 +1,4 @@
-/** Compiles and runs the programs of the last release's manual, unchanged, on this source. */
+/** Compiles and runs the programs of the last release's manual on this source. */
 import assert from "node:assert/strict";
 import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -9,11 +9,19 @@ import { TemporaryDirectory } from "../../support/resources.ts";
 /** Its programs need the application's tables in PostgreSQL, so they are only compiled. */
 const postgresPage = "docs/guides/transactions.md";
 
+/** The steps that CHANGELOG.md asks of these programs. All others must run unchanged. */
+const steps: Readonly<Record<string, readonly [before: string, after: string]>> = {
+  "docs/guides/records.md": ["set(key, task.value,", "set(key, task.bytes(),"],
+  "docs/reference/api.md": ["new TextDecoder().decode(task?.value)", "task?.text()"],
+};
+
 /** `release` is a checkout. Resolves with the number of programs. */
 export async function assertManualHolds(release: string): Promise<number> {
-  const all = globSync("docs/**/*.md", { cwd: release }).flatMap((path) =>
-    examplesOf(readFileSync(join(release, path), "utf8")).map((example) => ({ ...example, path })),
-  );
+  const all = globSync("docs/**/*.md", { cwd: release }).flatMap((path) => {
+    const [before, after] = steps[path] ?? ["", ""];
+    const page = readFileSync(join(release, path), "utf8").replace(before, after);
+    return examplesOf(page).map((example) => ({ ...example, path }));
+  });
   const runnable = all.filter(({ path }) => path !== postgresPage);
   assert.ok(runnable.length >= 20, `found only ${runnable.length} programs`);
   await using node = await TestNode.start({ sessions: [] });

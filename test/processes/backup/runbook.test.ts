@@ -88,7 +88,7 @@ suite("the runbook", { skip: notBuilt || missing("openssl", "curl") }, () => {
 
     await node.stop();
     fs.renameSync(node.data, `${node.data}.lost`);
-    node.start({ TRUBA_JOIN: "" });
+    node.start({ TRUBA_JOIN: undefined });
     assert.equal((await node.ended).code, 2);
     await run("A wiped first node has stopped");
     await assertOrderKept(node);
@@ -168,7 +168,7 @@ suite("the runbook", { skip: notBuilt || missing("openssl", "curl") }, () => {
       fs.writeFileSync(node.mapped(TRUBA_TLS_KEY), key);
     };
     install();
-    node.start({ TRUBA_JOIN: "", TRUBA_TLS_CERT, TRUBA_TLS_KEY });
+    node.start({ TRUBA_JOIN: undefined, TRUBA_TLS_CERT, TRUBA_TLS_KEY });
     await node.prints(/ready on/);
     install(certificates.client);
     const output = await follow(deployment, node, "A certificate expires");

@@ -409,7 +409,7 @@ suite("the package", { skip: notBuilt }, () => {
         await far.queue("default").push("heard");
         await far.close();
         for (const path of ["/", "/page.js", "/docs/errors.md"]) console.log((await fetch(url + path)).status);
-        console.log(status, Buffer.from((await db.queue("default").pop()).value).toString());
+        console.log(status, (await db.queue("default").pop()).text());
         await db.close();`;
       assert.equal(
         runNode(folder, "--input-type=module", "--eval", text).output,

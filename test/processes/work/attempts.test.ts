@@ -8,10 +8,10 @@ import { TemporaryDirectory } from "../../support/resources.ts";
 
 /** Works until no task or session is left. The payload "poison" kills the process. */
 const program = `
-  const { open, queue, session } = await import(process.argv[1]);
+  const { open, queue, session, text } = await import(process.argv[1]);
   const db = await open(process.argv[2]);
   const mails = db.queue(queue("mails", { maxDeliveries: 2 }));
-  const orders = db.sessions(session("order", { repeats: 1 }));
+  const orders = db.sessions(session("order", { repeats: 1, record: text() }));
   if (await mails.create()) await mails.pushMany(["poison", "ann", "bob"]);
   const handle = (text) => text === "poison" && process.kill(process.pid, "SIGKILL");
   const pause = () => new Promise((resolve) => setTimeout(resolve, 20));
@@ -19,7 +19,7 @@ const program = `
   else (async () => { for await (const task of mails.consume()) await task.ack(handle(task.text()) || {}); })();
   for (let left; (left = await mails.count()).waiting + left.leased > 0; ) await pause();
   if (await orders.create()) await orders.start("poison");
-  orders.handle(({ records }) => handle(String(Buffer.from(records[0]))));
+  orders.handle(({ records }) => handle(records[0]));
   while ((await orders.list())[0].state !== "dead") await pause();
   for (const task of await mails.peek({ state: "dead" })) console.log(task.text(), task.failures[0].reason);
   console.log((await orders.list())[0].lastError);

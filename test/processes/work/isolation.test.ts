@@ -17,7 +17,7 @@ const program = `
     db.queue(truba.queue("images", { maxDeliveries: 1, maxLosses: 1 })),
     db.queue(truba.queue("mails", { maxDeliveries: 2 })),
   ];
-  const orders = db.sessions(truba.session("order", { repeats: 2 }));
+  const orders = db.sessions(truba.session("order", { repeats: 2, record: truba.text() }));
   async function work(text) {
     if (text !== "sudden") await sleep(text === "good" ? 60 : 20);
     if (text !== "good") process.kill(process.pid, "SIGKILL");
@@ -28,7 +28,7 @@ const program = `
     for (const queue of queues) await queue.pushMany(texts.reverse());
     for (const text of texts) await orders.start(text);
   } else {
-    const textOf = ({ records }) => String(Buffer.from(records[0]));
+    const textOf = ({ records }) => records[0];
     for (const queue of queues) queue.work({ concurrency: 3 }, (task) => work(task.text()));
     orders.handle({ concurrency: 3 }, (order) => work(textOf(order)).then(() => order.delete()));
     for (const queue of queues)

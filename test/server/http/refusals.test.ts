@@ -56,6 +56,8 @@ const asValue = (text: string, status: string, detail?: RegExp): Exchange[] => [
   ...asPatch(`[{"op":"add","path":"/n","value":${text}}]`, status, detail),
 ];
 
+const bigId = "12345678901234567890";
+
 const refusals: Readonly<Record<string, readonly Exchange[]>> = {
   routes: [
     ...each(["/v2/queues", "/v1", "/v1/batch/", "/V1/queues", "//"], (path) => [
@@ -163,6 +165,23 @@ const refusals: Readonly<Record<string, readonly Exchange[]>> = {
     [post(runs, { input: "x".repeat(limits.runValueMaxBytes) }), tooLarge, /^input is/],
     [post(runs, `{"input":${nested(100_000)}}`, jsonType), tooLarge, /^input nests deeper/],
     [post(runs, '{"input":1e999}', jsonType), "400 BADJSON", /^input contains a number/],
+    [post(runs, `{"input":${bigId}}`, jsonType), bad, /^the body has the number 1234/],
+    [post("/v1/workflow.start", { workflow: "w", input: bigId }), bad, /^input has the number/],
+    [
+      post("/v1/workflow.signal", { workflow: "w", id: "a", name: "go", data: bigId }),
+      bad,
+      /^data has the number/,
+    ],
+    [
+      post("/v1/schedule.create", {
+        workflow: "w",
+        schedule: "s",
+        cron: "@daily",
+        payload: btoa(bigId),
+      }),
+      bad,
+      /has the number/,
+    ],
     [post("/v1/workflow.start", { workflow: "w", input: "{" }), "400 BADJSON"],
     [post(`${runs}/a/signal`, { name: "" }), bad, /^name is ""/],
     [post(`${runs}/a/retry`), "409 RUNSTATE"],

@@ -96,7 +96,7 @@ export class DeployedNode {
   }
 
   /** Starts the node. The variables in `more` extend or override those of the plan. */
-  start(more: Readonly<Record<string, string>> = {}): void {
+  start(more: Readonly<Record<string, string | undefined>> = {}): void {
     this.#process = this.#spawn(this.plan.command, { ...this.plan.environment, ...more });
   }
 
@@ -130,8 +130,13 @@ export class DeployedNode {
     return connect(this.address, { token: this.#deployment.token("app") });
   }
 
-  #spawn(words: readonly string[], variables: Readonly<Record<string, string>>): RunningProcess {
-    const mapped = Object.entries(variables).map(([name, value]) => [name, this.mapped(value)]);
+  #spawn(
+    words: readonly string[],
+    variables: Readonly<Record<string, string | undefined>>,
+  ): RunningProcess {
+    const mapped = Object.entries(variables).flatMap(([name, value]) =>
+      value === undefined ? [] : [[name, this.mapped(value)]],
+    );
     const folders = [this.mapped("/usr/local/bin"), dirname(process.execPath), process.env["PATH"]];
     return new RunningProcess(
       words.map((word) => this.mapped(word)),

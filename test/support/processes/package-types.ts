@@ -72,7 +72,7 @@ interface OwnStats extends truba.QueueStats { owner: string }
 interface OwnOptions extends truba.WorkOptions { owner: string }
 
 // Methods as callbacks.
-["a"].map(db.queue, db).map((each) => each.work(({ value }) => value.byteLength));
+["a"].map(db.queue, db).map((each) => each.work((task) => task.bytes().byteLength));
 ["a"].map(db.sessions, db).map((each) => each.start("a"));
 ["a"].map(db.workflows, db).map((each) => each.start("a"));
 

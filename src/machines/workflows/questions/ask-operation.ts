@@ -7,7 +7,7 @@ import type { RequestOf } from "../../../protocol/verbs/requests.ts";
 import { f64, rest, struct, text, u32 } from "../../layout.ts";
 import { type Operation, type OperationWriter, operationCodes } from "../../operation.ts";
 import { slotOfRun } from "../run-row.ts";
-import { checkedJson } from "../run-turn-operation.ts";
+import { checkedValue } from "../run-turn-operation.ts";
 import { label, runNameMembers } from "../workflow-bodies.ts";
 import type { QuestionName } from "./question-rows.ts";
 
@@ -36,7 +36,7 @@ export function checkedQuestion(
 ): NewQuestion {
   const question = canonicalRequestId(request.question ?? defaultId);
   const { workflow, id, name, data = "", timeoutMs = limits.questionTimeoutDefaultMs } = request;
-  const value = checkedJson("data", request.data);
+  const value = checkedValue("data", request.data);
   const asked = `${name}\n${value === undefined ? "" : canonicalText(value)}`;
   return { workflow, id, question, name, data, timeoutMs, checksum: checksum(Buffer.from(asked)) };
 }
