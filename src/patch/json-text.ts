@@ -86,7 +86,8 @@ export function inexactNumber(text: string, acceptsLongForms = false): string | 
 
 /** Throws TrubaError BADVALUE, citing `what`, if the text has an {@link inexactNumber}. */
 export function refuseInexact(text: string, what: string, acceptsLongForms = false): void {
-  const inexact = inexactNumber(text, acceptsLongForms);
+  // Every value that is read comes here.
+  const inexact = mayBeInexact.test(text) ? inexactNumber(text, acceptsLongForms) : undefined;
   if (inexact === undefined) return;
   const digits =
     inexact.length > shownDigitsMaxCount ? `${inexact.slice(0, shownDigitsMaxCount)}…` : inexact;
