@@ -207,14 +207,14 @@ export async function checkOrm(orm: Orm, tarball: string): Promise<string> {
   using project = new Project();
   project.write("package.json", '{"type": "module"}\n');
   await project.install(
-    `--ignore-scripts --save-exact ${tarball} pg @types/pg @types/node@26 ${orm.packages}`,
+    `--ignore-scripts --save-exact ${tarball} pg tsx@4 @types/pg @types/node@26 ${orm.packages}`,
   );
   await orm.prepare?.(project);
   project.write("main.ts", programOf(orm, server.url));
   const programs = `${repository}/node_modules/.bin`;
   const flags =
     "--strict --noEmit --skipLibCheck --allowImportingTsExtensions --module nodenext --target esnext --types node";
-  await project.run(`"${programs}/tsc" ${flags} main.ts; "${programs}/tsx" main.ts`);
+  await project.run(`"${programs}/tsc" ${flags} main.ts; npx tsx main.ts`);
   const { dependencies } = JSON.parse(project.read("package.json"));
   return orm.packages.replaceAll(/(\S+)@\S+/g, (_, name) => `${name}@${dependencies[name]}`);
 }

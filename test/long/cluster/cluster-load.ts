@@ -125,7 +125,7 @@ export class ClusterLoad implements AsyncDisposable {
         .work({ concurrency: 4, backoff: { max: "100ms" }, onError() {} }, (task) =>
           db.atomic((group) => {
             group.ack(task);
-            group.queue(`{${tag}}done`).push(task.bytes());
+            group.queue(`{${tag}}done`).push(task.text());
           }),
         );
       worker.finished().catch((error: unknown) => this.#failures.push(error));
