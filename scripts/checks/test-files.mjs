@@ -109,7 +109,7 @@ export const slowUnitFiles = filesOf(`
   client/queues/prefetch client/queues/tasks client/queues/workers client/reclaim client/reconnect
   client/resp/routing client/sessions/lifecycle client/sessions/session-signals client/stop-wait
   client/stop delivery/rejections
-  client/traced-caller client/workflows/busy-workers
+  client/traced-caller client/true-values client/workflows/busy-workers
   client/workflows/cache/long-histories client/workflows/children client/workflows/conversations
   client/workflows/full-node client/workflows/full-queue client/workflows/history-limits
   client/workflows/inferred-types client/workflows/isolation client/workflows/leftovers

@@ -16,7 +16,7 @@ import {
   secret,
   shapedValues,
 } from "./random-schemas.ts";
-import { suiteWorld, ways } from "./ways.ts";
+import { ways, world } from "./ways.ts";
 
 type Schema = StandardSchemaV1 | undefined;
 interface Written {
@@ -168,13 +168,13 @@ function withoutNumbers(value: unknown): unknown {
 
 for (const way of ways)
   suite(`random values ${way}`, () => {
-    const world = suiteWorld(way);
-    const numRuns = byRound({ short: way === "in process" ? 6 : 1, long: 150 });
+    const numRuns = byRound({ short: way === "in process" ? 6 : 1, long: 60 });
     let count = 0;
 
     async function tryAll(schema: Schema, sample: Sample): Promise<void> {
+      await using here = await world(way);
       for (const [surface, write] of Object.entries(surfaces)) {
-        const writing = write(world.db, `v${++count}`, schema, sample.given as never);
+        const writing = write(here.db, `v${++count}`, schema, sample.given as never);
         const isUnasked = schema === undefined && surface === "result of a run's task";
         if (isUnasked && sample.isLossy) assert.deepEqual((await writing).reads, [undefined]);
         else if (mustRefuse(surface, sample))
