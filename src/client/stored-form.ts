@@ -30,6 +30,8 @@ export const refused = Symbol("refused");
 
 /** More doubtful names are the keys of a map. Trying each would take quadratic time. */
 const trialsMaxCount = 32;
+/** A transform may look up names that come from the values, which have no end. */
+const timedMaxCount = 1_000;
 
 /** What the schema has done with one object. */
 interface Reads {
@@ -80,7 +82,8 @@ export function* storedForm(text: string, output: unknown, timed: Set<string>): 
     comparison = yield* compare(stored);
   }
   const [unstable] = comparison.differing;
-  if (unstable === undefined) for (const name of edits.missing) timed.add(name);
+  if (unstable === undefined && timed.size < timedMaxCount)
+    for (const name of edits.missing) timed.add(name);
   const givenText = edits.additions.some((edit) => made.has(edit))
     ? edits.textWith((edit) => made.has(edit) && edit.startsWith("-"))
     : stored;
