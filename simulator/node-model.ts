@@ -39,7 +39,7 @@ export class PartitionModel {
   #once = new Map<string, Remembered>();
   #levelRows = 0;
   #pressureRows = 0;
-  /** How often an operation with this request id took effect. */
+  /** How often an operation took effect, by {@link idWithTarget}. */
   readonly effects: Map<string, number>;
 
   constructor(effects = new Map<string, number>()) {
@@ -81,11 +81,11 @@ export class PartitionModel {
   }
 
   #apply(logged: LoggedOperation): Outcome {
-    const { requestId } = logged;
-    if (requestId === undefined) return this.#applyNew(logged);
+    if (logged.requestId === undefined) return this.#applyNew(logged);
+    const requestId = idWithTarget(logged.requestId, logged.operation);
     const text = textOfOperation(logged.operation);
     const known = this.#once.get(requestId);
-    const time = versionSevenMs(requestId);
+    const time = versionSevenMs(logged.requestId);
     if (known === undefined) {
       if (time !== undefined && time > this.timestamp + limits.requestAheadMaxMs)
         return this.#refuse("REQUESTAHEAD");
@@ -199,6 +199,13 @@ export class PartitionModel {
     for (const [id] of old) this.#once.delete(id);
     return old.length;
   }
+}
+
+/** A request id belongs to a record: for a group, that of its first write, or else its first. */
+export function idWithTarget(requestId: string, operation: LoggedOperation["operation"]): string {
+  const all = operation.kind === "group" ? operation.operations : [operation];
+  const first = must(all.find(({ kind }) => kind !== "get") ?? all[0]);
+  return `${requestId} of ${must("key" in first ? first.key : undefined)}`;
 }
 
 const abortCodes: Partial<Record<RecordStatus, "EXISTS" | "NOTFOUND" | "VERSIONCONFLICT">> = {

@@ -20,7 +20,7 @@ import { Node } from "../src/node/node.ts";
 import type { Partition } from "../src/partition/partition.ts";
 import type { CrashChooser } from "./crash-chooser.ts";
 import type { Operation } from "./disk-faults.ts";
-import { PartitionModel, textOfOutcome } from "./node-model.ts";
+import { idWithTarget, PartitionModel, textOfOutcome } from "./node-model.ts";
 import { compareState, digestsOf, SimulationError } from "./node-state.ts";
 import { decodeBatch, encodeOperation, isOwn, textOfOperation } from "./node-operations.ts";
 import type { LoggedBatch, PlainOperation } from "./node-operations.ts";
@@ -298,7 +298,8 @@ export class NodeSimulation {
       if (one === undefined) continue;
       const expected = must(outcomes[index]);
       this.#compareAnswer(one, expected, answered);
-      if (one.requestId !== undefined) this.#compareRepeat(one.requestId, expected);
+      if (one.requestId !== undefined)
+        this.#compareRepeat(idWithTarget(one.requestId, one.operation), expected);
     }
   }
 

@@ -334,7 +334,7 @@ export const errorKinds = {
     status: 409,
     retryable: false,
     meaning:
-      "The request id was already used for a different operation. Generate a new id for each request.",
+      "The request id was already used for a different operation on the same queue, record or other target. Give each write to a target its own id.",
   },
   OUTOFORDER: {
     status: 409,

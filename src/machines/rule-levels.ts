@@ -119,6 +119,8 @@ const ruleLevels = {
 
   /** If a run has no space for the result of a task, it still learns that the task is done. */
   oversizedSuccess: 6,
+  /** A program's request id belongs to the target of its operation, not to the partition. */
+  requestTargets: 6,
 } as const;
 
 export type Rule = keyof typeof ruleLevels;

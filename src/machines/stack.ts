@@ -90,11 +90,11 @@ export class MachineStack {
     this.answers = new AnswerValues(options.values);
     this.records = new RecordMachine(state, moment, this);
     this.releasedOnce = new ReleasedOutcomes(state, options.releasedMaxBytes);
-    this.once = new Once(state, this.releasedOnce);
+    const level = (): number => this.level.current;
+    this.once = new Once(state, this.releasedOnce, level);
     this.messages = new MessageMachine(state);
     this.pressure = new PressureMachine(state, () => this.queues.pressureChanged());
     const { notices, messages, pressure, work, values, answers } = this;
-    const level = (): number => this.level.current;
     const context = { level, notices, messages, pressure, work, values, answers };
     this.queues = new QueueMachine(state, moment, context);
     this.sessions = new SessionMachine(state, context);
@@ -146,7 +146,7 @@ export class MachineStack {
     const number = moment.number + 1;
     const outcome = this.#applyNew(operation, moment);
     if (isReleased) this.releasedOnce.remember(operation, moment, outcome);
-    else this.once.remember(operation, outcome, number, this.level.current);
+    else this.once.remember(operation, outcome, number);
     return outcome;
   }
 

@@ -14,6 +14,7 @@ import { type Growth, growthRanks } from "../machines/growth.ts";
 import {
   type Operation,
   type AtomicOperations,
+  OperationWriter,
   levelOfOperation,
   requestIdIn,
 } from "../machines/operation.ts";
@@ -43,6 +44,9 @@ interface AdmissionParts {
   readonly hasReadBacklog: () => boolean;
 }
 
+/** An operation, a group, or the bytes of either. */
+type Write = Operation | AtomicOperations | Buffer;
+
 /** The questions that anyone may ask. Only the partition changes the answers. */
 export type AdmissionView = LocalLimits & Pick<Admission, "admit" | "admitsOwn">;
 
@@ -53,6 +57,7 @@ export class Admission implements LocalLimits {
   readonly #stall: StallCheck;
   #refusal: WriteRefusal | undefined;
   #disk: DiskAdmission | undefined;
+  #writer: OperationWriter | undefined;
   #leaderlessTicks = 0;
   /** Whether the log is replicated over the disks of a cluster, so that another node may serve. */
   #isMember = false;
@@ -140,12 +145,17 @@ export class Admission implements LocalLimits {
 
   /**
    * Returns the reason to reject an operation now, or `undefined`. Call it before writing the
-   * operation, and after checking the node's capacity (node/requests/backpressure.ts).
+   * operation, and after checking the node's capacity (node/requests/backpressure.ts). A
+   * `requestId` needs its `write`.
    */
-  admit(growth: Growth = growthRanks.data, requestId?: Buffer): ErrorOutcome | undefined {
+  admit(
+    growth: Growth = growthRanks.data,
+    requestId?: Buffer,
+    write?: Write,
+  ): ErrorOutcome | undefined {
     if (this.#refusal !== undefined) {
       // A retried request adds no data, and its client needs the original response.
-      const isRepeat = requestId !== undefined && this.#stack.once.knows(requestId);
+      const isRepeat = requestId !== undefined && this.#isRepeat(requestId, must(write));
       const needed = isRepeat ? Math.min(growth, growthRanks.settings) : growth;
       if (needed > (this.#refusal.admits ?? -1)) return this.#refusal.outcome;
     }
@@ -153,7 +163,8 @@ export class Admission implements LocalLimits {
     if (refusal !== undefined) return refusal;
     const { idRoom } = this.#parts;
     if (requestId === undefined) return undefined;
-    if (idRoom.isFull(requestId) && !this.#stack.once.knows(requestId)) return idRoom.refusal();
+    if (idRoom.isFull(requestId) && !this.#isRepeat(requestId, must(write)))
+      return idRoom.refusal();
     const isUpgrading = this.#stack.level.current < maxLevel;
     return isUpgrading && hasChecksum(requestId) ? this.#whyUnsupported(maxLevel) : undefined;
   }
@@ -164,7 +175,7 @@ export class Admission implements LocalLimits {
     const growth =
       this.#refusal === undefined ? growthRanks.data : this.#reserve.growthOfOperation(operation);
     return (
-      this.admit(growth, requestId) ??
+      this.admit(growth, requestId, operation) ??
       this.#whyUnsupported(levelOfOperation(operation)) ??
       this.#disk?.refusalOf([operation], requestId)
     );
@@ -173,7 +184,7 @@ export class Admission implements LocalLimits {
   refusalOfEncoded({ bytes, growth, level }: EncodedOperation): ErrorOutcome | undefined {
     if (this.#parts.isAbsent) return this.noReplica();
     return (
-      this.admit(this.#reserve.growthOfEncoded(bytes, growth), requestIdIn(bytes)) ??
+      this.admit(this.#reserve.growthOfEncoded(bytes, growth), requestIdIn(bytes), bytes) ??
       this.#whyUnsupported(level) ??
       this.#disk?.refusalOfEncoded(bytes, requestIdIn(bytes))
     );
@@ -184,7 +195,7 @@ export class Admission implements LocalLimits {
     const growth =
       this.#refusal === undefined ? growthRanks.data : this.#reserve.growthOfAtomic(group);
     let refusal =
-      this.admit(growth, requestId) ?? this.#disk?.refusalOf(group.operations(), requestId);
+      this.admit(growth, requestId, group) ?? this.#disk?.refusalOf(group.operations(), requestId);
     if (this.#stack.level.current < maxLevel)
       for (const operation of group.operations())
         refusal ??= this.#whyUnsupported(levelOfOperation(operation));
@@ -208,6 +219,16 @@ export class Admission implements LocalLimits {
 
   leasesLeft(queue: string): number {
     return this.#disk?.leasesLeft(queue) ?? Infinity;
+  }
+
+  #isRepeat(requestId: Buffer, write: Write): boolean {
+    return this.#stack.once.knows(requestId, () => {
+      if (Buffer.isBuffer(write)) return write;
+      const writer = (this.#writer ??= new OperationWriter());
+      for (const operation of "code" in write ? [write] : write.operations())
+        writer.write(operation, undefined);
+      return writer.take();
+    });
   }
 
   /** Rejects an operation above the applied feature level, as the previous release may read the log. */

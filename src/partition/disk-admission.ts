@@ -62,7 +62,7 @@ export class DiskAdmission {
 
   refusalOfEncoded(bytes: Buffer, requestId?: Buffer): ErrorOutcome | undefined {
     // A repeated request changes nothing, and its client needs the original response.
-    if (requestId !== undefined && this.#stack.once.knows(requestId)) return undefined;
+    if (requestId !== undefined && this.#stack.once.knows(requestId, () => bytes)) return undefined;
     const { outcome, isAtEnd } = this.#restriction;
     let onlyReads = true;
     for (const operation of operationsIn(bytes)) {

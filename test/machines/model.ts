@@ -15,6 +15,8 @@ interface Row {
 
 interface Remembered {
   readonly id: string;
+  /** The record to which the id belongs. Absent if it belongs to all. */
+  readonly target?: string | undefined;
   readonly step: number;
   readonly number: number;
   readonly body: string;
@@ -31,6 +33,7 @@ export class Model {
   horizon = -1;
   number = 0;
   timestamp = 0;
+  #isUpgraded = false;
   readonly #releasedMaxBytes: number | undefined;
 
   /** With `releasedMaxBytes`, the model stores outcomes as version 0.3.0 did, up to that size. */
@@ -52,10 +55,15 @@ export class Model {
   }
 
   #request({ id, ...body }: Request): Outcome {
+    if (body.kind === "upgrade") {
+      this.#isUpgraded = true;
+      return { kind: "done" };
+    }
     this.number++;
     if (id === undefined) return this.#body(body);
+    const target = this.#isUpgraded && !id.startsWith("~") ? targetOf(body) : undefined;
     const text = JSON.stringify(body);
-    const known = this.once.find((one) => one.id === id);
+    const known = this.once.find((one) => one.id === id && (one.target ?? target) === target);
     if (known !== undefined) {
       if (known.body === text) return this.#recalled(body, known.outcome);
       return error("REQUESTREUSED");
@@ -67,7 +75,7 @@ export class Model {
     if (time !== undefined && time <= horizon) return error("REQUESTTOOOLD");
     const outcome = this.#body(body);
     if (!isReleased) {
-      this.once.push({ id, step: 0, number: this.number, body: text, outcome, cost: 0 });
+      this.once.push({ id, target, step: 0, number: this.number, body: text, outcome, cost: 0 });
       return outcome;
     }
     const step = Math.floor((time ?? this.timestamp) / stepMs);
@@ -191,4 +199,11 @@ function error(code: ErrorOutcome["code"]): Outcome {
 function timeOf(id: string): number | undefined {
   const hex = /^([0-9a-f]{8})-([0-9a-f]{4})-7[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$/.exec(id);
   return hex === null ? undefined : Number.parseInt(`${hex[1]}${hex[2]}`, 16);
+}
+
+/** The record of the first write, or else of the first read. */
+function targetOf(body: Body): string {
+  const all = body.kind === "group" ? body.requests : [body];
+  const first = all.find(({ kind }) => kind !== "get") ?? all[0];
+  return first !== undefined && "key" in first ? first.key : "";
 }

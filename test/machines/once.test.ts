@@ -4,6 +4,7 @@ import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { limits } from "../../src/base/limits.ts";
 import { checkWriteId } from "../../src/machines/once/request-id.ts";
+import { withChecksum } from "../../src/protocol/request-id-spelling.ts";
 import { Slab } from "../../src/state/slab.ts";
 import {
   Replica,
@@ -15,6 +16,7 @@ import {
   group,
   remove,
   set,
+  upgrade,
   versionSeven,
   withId,
 } from "./replica.ts";
@@ -193,6 +195,46 @@ suite("request ids (P3)", () => {
       assert.deepEqual(outcomes[0], { kind: "record", status: "created", version: 1 });
     });
   }
+});
+
+suite("a program's id belongs to its target (P3)", () => {
+  let counter = 0;
+  const forms: Record<string, (id: string) => string> = {
+    alone: (id) => id,
+    "after a checksum": (id) => withChecksum(id, 7),
+    "after the library's id": (id) => `${libraryId(++counter, 1)} 0 ${id}`,
+  };
+  for (const [form, spelled] of Object.entries(forms))
+    for (const id of ["7", "x".repeat(64), versionSeven(start, 1)]) {
+      test(`P3: an id of ${id.length} characters, ${form}, takes effect once for each record`, () => {
+        const replica = new Replica({ indexSeed: 3 });
+        replica.one(start, upgrade);
+        const send = (key: string) => replica.one(start, withId(spelled(id), set(key, "1")));
+        const first = [send("a"), send("b")];
+        assert.deepEqual([send("a"), send("b")], first);
+        assert.deepEqual([replica.read("a")?.version, replica.read("b")?.version], [1, 2]);
+        assert.equal(codeOf(replica.one(start, withId(id, remove("b")))), "REQUESTREUSED");
+      });
+
+      test(`P3: an id of ${id.length} characters from before the upgrade is known ${form}`, () => {
+        const replica = new Replica({ indexSeed: 3 });
+        const first = replica.one(start, withId(id, set("a", "1")));
+        replica.one(start, upgrade);
+        assert.deepEqual(replica.one(start, withId(spelled(id), set("a", "1"))), first);
+        assert.equal(codeOf(replica.one(start, withId(spelled(id), remove("a")))), "REQUESTREUSED");
+        assert.equal(replica.read("a")?.version, 1);
+      });
+    }
+
+  test("P3: a group's id belongs to its first write, whatever it reads before", () => {
+    const replica = new Replica({ indexSeed: 3 });
+    replica.one(start, upgrade);
+    const send = (request: Request) => codeOf(replica.one(start, withId("order-17", request)));
+    assert.equal(send(group(get("x"), set("a", "1"), set("b", "1"))), undefined);
+    assert.equal(send(group(get("y"), set("a", "1"), set("c", "1"))), "REQUESTREUSED");
+    assert.equal(send(set("a", "1")), "REQUESTREUSED");
+    assert.equal(send(set("b", "2")), undefined);
+  });
 });
 
 suite("user-supplied request ids (P3)", () => {

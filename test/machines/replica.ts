@@ -1,5 +1,7 @@
 /** The record machine, with requests as data that the model can apply too. */
 import { must } from "../../src/base/assert.ts";
+import { maxLevel } from "../../src/base/feature-level.ts";
+import { levelOperation } from "../../src/machines/members/level.ts";
 import { type OperationWriter, operationCodes } from "../../src/machines/operation.ts";
 import type { Outcome } from "../../src/machines/outcome.ts";
 import {
@@ -17,7 +19,12 @@ export interface GroupRequest {
   readonly kind: "group";
   readonly requests: readonly SimpleRequest[];
 }
-export type Body = SimpleRequest | GroupRequest | typeof due | ReturnType<typeof forget>;
+export type Body =
+  | SimpleRequest
+  | GroupRequest
+  | typeof due
+  | typeof upgrade
+  | ReturnType<typeof forget>;
 /** A body with an optional request id. */
 export type Request = Body & { readonly id?: string };
 
@@ -51,6 +58,9 @@ export function codeOf(outcome: Outcome): string | undefined {
 }
 
 export const due = { kind: "due" } as const;
+
+/** Raises the feature level from the first to the latest. */
+export const upgrade = { kind: "upgrade" } as const;
 
 /** Expires the request ids of operations up to this number. */
 export function forget(upTo: number) {
@@ -97,7 +107,8 @@ export function writeRequest(writer: OperationWriter, request: Request): void {
   if (request.kind === "due") {
     writer.begin(operationCodes.due, id);
     writer.end();
-  } else if (request.kind === "forget") {
+  } else if (request.kind === "upgrade") writer.write(levelOperation(maxLevel), id);
+  else if (request.kind === "forget") {
     writer.begin(operationCodes.forget, id);
     writer.f64(request.upTo);
     writer.end();

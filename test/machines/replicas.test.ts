@@ -20,6 +20,7 @@ import {
   outcomesText,
   remove,
   set,
+  upgrade,
   versionSeven,
 } from "./replica.ts";
 import { DiskReplica } from "./disk-replica.ts";
@@ -123,6 +124,7 @@ async function checkRandomHistory(draws: Draws, isReleased: boolean): Promise<vo
   /** The last operation number at each point in time. */
   const applied: { ms: number; number: number }[] = [];
   let timestamp = start;
+  const upgradeAt = draws.below(60);
 
   const step = (): void => {
     timestamp += draws.pick([0, 1, 40, 40, 1_000, 30_000, 300_000]) * (draws.oneIn(3) ? 1 : 0);
@@ -131,6 +133,7 @@ async function checkRandomHistory(draws: Draws, isReleased: boolean): Promise<vo
       clients.next(timestamp, steady.moment.number + i),
     );
     if (steady.stack.nextDue() <= timestamp && draws.oneIn(2)) requests.push(due);
+    if (!isReleased && log.length === upgradeAt) requests.push(upgrade);
     applied.push({ ms: timestamp, number: steady.moment.number });
     const old = applied.findLast(({ ms }) => ms <= timestamp - 700_000);
     if (!isReleased && old !== undefined && draws.oneIn(2)) requests.push(forget(old.number));

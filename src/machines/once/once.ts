@@ -11,11 +11,16 @@
  * get lost or refused before the log, on whichever node. If the program has given its own id, the
  * write is remembered under both: its own detects a repeat, and later writes name the library's.
  *
+ * A program's id belongs to the target of its operation (request-target.ts), so another target may
+ * use it too. Below feature level 6 it belonged to the partition. Such a row does not name its
+ * target, so it answers for all targets until it expires.
+ *
  * No id expires early. The leader measures the ten minutes and logs an operation that removes the
  * expired ids (partition/request-id-expiry.ts), so jumps in log time have no effect. When the
  * memory for ids is full, requests with new ids wait before they enter the log
  * (partition/request-id-budget.ts). Outcomes therefore depend only on the log.
  */
+import { hash } from "node:crypto";
 import { limits } from "../../base/limits.ts";
 import type { Steps } from "../../base/time/steps.ts";
 import type { State } from "../../state/state.ts";
@@ -23,13 +28,15 @@ import type { Moment } from "../machine.ts";
 import type { OperationReader } from "../operation.ts";
 import { type ErrorOutcome, type Outcome, errorOutcome } from "../outcome.ts";
 import { type TableSlots, inAllPartitions } from "../row-slots.ts";
+import { supports } from "../rule-levels.ts";
 import { decodeStoredOutcome, encodeStoredOutcome, notStored } from "./answer-codec.ts";
 import { ClientOutcomes } from "./client-outcomes.ts";
-import { type StoredOutcome, StoredOutcomes } from "./stored-outcomes.ts";
+import { type StoredKey, type StoredOutcome, StoredOutcomes } from "./stored-outcomes.ts";
 import { withoutChecksum } from "../../protocol/request-id-spelling.ts";
 import { operationChecksum } from "./operation-checksum.ts";
 import type { ReleasedOutcomes } from "./released-outcomes.ts";
 import { RequestIdReader } from "./request-id.ts";
+import { targetOf, targetOfAll } from "./request-target.ts";
 
 const outOfOrder = errorOutcome(
   "OUTOFORDER",
@@ -44,8 +51,12 @@ export class Once {
   readonly #id = new RequestIdReader();
   /** Holds the program's own id, if `#id` ends with one. */
   readonly #given = new RequestIdReader();
+  /** The key for the outcome of the program's id that {@link recall} has last looked up. */
+  #key: StoredKey = this.#given;
+  readonly #level: () => number;
 
-  constructor(state: State, released: ReleasedOutcomes) {
+  constructor(state: State, released: ReleasedOutcomes, level: () => number) {
+    this.#level = level;
     this.#kept = new StoredOutcomes(state);
     this.#clients = new ClientOutcomes(state);
     this.#released = released;
@@ -76,13 +87,21 @@ export class Once {
     return this.#kept.bytes + this.#clients.bytes;
   }
 
-  /** Whether the id is already known, so that resending its request needs no extra memory. */
-  knows(id: Buffer): boolean {
+  /**
+   * Whether the id is already known, so that resending its request needs no extra memory. `encode`
+   * returns the request's operation, or those of its group.
+   */
+  knows(id: Buffer, encode: () => Buffer): boolean {
     const reader = this.#id;
     reader.read(id, 0, id.length);
     if (reader.givenBytes > 0) reader.read(id, id.length - reader.givenBytes, reader.givenBytes);
     if (reader.counter > 0) return this.#clients.find(reader) !== undefined;
-    return this.#kept.find(reader) !== 0;
+    if (this.#kept.find(reader) !== 0) return true;
+    return this.#hasTargets && this.#kept.find(keyWithin(targetOfAll(encode()), reader)) !== 0;
+  }
+
+  get #hasTargets(): boolean {
+    return supports(this.#level(), "requestTargets");
   }
 
   /** Returns the stored outcome or a rejection, or `undefined` if the operation must be applied. */
@@ -108,7 +127,8 @@ export class Once {
 
   /** The outcome that is stored for an id of the program. */
   #stored(id: RequestIdReader, operation: OperationReader): Outcome | undefined {
-    const address = this.#kept.find(id);
+    this.#key = this.#hasTargets ? keyWithin(targetOf(operation), id) : id;
+    const address = this.#kept.find(this.#key) || this.#kept.find(id);
     if (address !== 0) return this.#answerOf(this.#kept.at(address), operation);
     return this.#released.count === 0 ? undefined : this.#released.known(operation);
   }
@@ -133,17 +153,17 @@ export class Once {
   }
 
   /** Stores the outcome of operation `number`, which {@link recall} has just reported as new. */
-  remember(operation: OperationReader, outcome: Outcome, number: number, level: number): void {
+  remember(operation: OperationReader, outcome: Outcome, number: number): void {
     const isLibrary = this.#id.counter > 0;
     if (!isLibrary && isRetryable(outcome)) return;
     const kept = {
       checksum: this.#id.checksum ?? operationChecksum(operation),
       number,
-      answer: encodeStoredOutcome(outcome, number, level),
+      answer: encodeStoredOutcome(outcome, number, this.#level()),
     };
     if (isLibrary) this.#clients.keep(this.#id, kept);
-    else this.#kept.keep(this.#id, kept);
-    if (this.#id.givenBytes > 0 && !isRetryable(outcome)) this.#kept.keep(this.#given, kept);
+    const isGiven = !isLibrary || this.#id.givenBytes > 0;
+    if (isGiven && !isRetryable(outcome)) this.#kept.keep(this.#key, kept);
   }
 
   /** Whether {@link forget} would remove anything. */
@@ -156,6 +176,12 @@ export class Once {
     const rows = this.#kept.forget(upTo, maxRows);
     return rows + this.#clients.forget(upTo, maxRows - rows);
   }
+}
+
+/** The first 128 bits of a SHA-256, so that no two ids or targets share a key by chance. */
+function keyWithin(target: string, { key, keyBytes }: StoredKey): StoredKey {
+  const text = `${key.toString("hex", 0, keyBytes)} ${target}`;
+  return { key: hash("sha256", text, "buffer"), keyBytes: 16 };
 }
 
 /**

@@ -3,7 +3,8 @@
  * before operations enter the log (partition/request-id-budget.ts), never here. Every logged
  * operation is applied and remembered.
  *
- *     key     the compact form of the id (request-id.ts), up to 16 bytes
+ *     key     16 bytes of a hash of the id and its target (once.ts). Below feature level 6: the
+ *             compact form of the id (request-id.ts), up to 16 bytes
  *     body    u32 checksum of the operation, u48 number of the operation, answer
  */
 import type { Steps } from "../../base/time/steps.ts";
@@ -11,11 +12,16 @@ import type { State } from "../../state/state.ts";
 import type { Table } from "../../state/table.ts";
 import { eachByRank } from "../../state/ranked-rows.ts";
 import { AddressQueue } from "./address-queue.ts";
-import type { RequestIdReader } from "./request-id.ts";
 import { memoryOf } from "./row-memory.ts";
 
 const tableId = 10;
 const headerBytes = 10;
+
+/** The first `keyBytes` bytes of `key`. */
+export interface StoredKey {
+  readonly key: Buffer;
+  readonly keyBytes: number;
+}
 
 /** The stored result of an operation. */
 export interface StoredOutcome {
@@ -47,7 +53,7 @@ export class StoredOutcomes {
     });
   }
 
-  find({ key, keyBytes }: RequestIdReader): number {
+  find({ key, keyBytes }: StoredKey): number {
     return this.table.find(key, 0, keyBytes);
   }
 
@@ -63,7 +69,7 @@ export class StoredOutcomes {
     };
   }
 
-  keep(id: RequestIdReader, { checksum, number, answer }: StoredOutcome): void {
+  keep(id: StoredKey, { checksum, number, answer }: StoredOutcome): void {
     const { table } = this;
     const address = table.prepare(id.key, 0, id.keyBytes, headerBytes + answer.length);
     const buffer = table.slab.buffer(address);

@@ -154,8 +154,8 @@ export class PartitionRoute implements ProposalTarget {
   }
 
   /** Like `Admission.admit`. A host may still reject the write if its disk or memory is full. */
-  admit(growth?: Growth, requestId?: Buffer): ErrorOutcome | undefined {
-    if (this.#isLocal) return this.#partition.admission.admit(growth, requestId);
+  admit(growth?: Growth, requestId?: Buffer, operation?: Operation): ErrorOutcome | undefined {
+    if (this.#isLocal) return this.#partition.admission.admit(growth, requestId, operation);
     return this.#stopping ?? (this.#isHostless ? this.#noHost() : undefined);
   }
 

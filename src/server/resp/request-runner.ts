@@ -177,8 +177,9 @@ export class RequestRunner {
       throw new TrubaError("ERR", "a request id requires a single key; use MULTI for several keys");
     let scope: ReadScope = "all";
     for (let i = 1; i <= count; i++) {
-      const { slot, code } = command.parse(call, i, client);
-      const refusal = context.node.routeOf(slot).admit(growthOf(code), requestId);
+      const operation = command.parse(call, i, client);
+      const { slot, code } = operation;
+      const refusal = context.node.routeOf(slot).admit(growthOf(code), requestId, operation);
       if (refusal !== undefined) return client.refuse(refusal);
       if (count === 1) scope = slot;
     }
