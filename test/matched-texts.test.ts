@@ -26,7 +26,6 @@ import {
 import { withoutOwnLog, readPostgresAddress } from "../src/postgres/address.ts";
 import {
   queueDeletedText,
-  saysQueueDeleted,
   creationAdvice,
   withoutCreationAdvice,
   noWorkflowText,
@@ -67,8 +66,6 @@ suite("P9: texts that other versions read", () => {
       queueDeletedText("q") + creationAdvice("QUEUE.CREATE"),
       'queue "q" was deleted; create it with QUEUE.CREATE',
     );
-    assert.ok(saysQueueDeleted(text));
-    assert.ok(!saysQueueDeleted('there is no queue "deleted"'));
     assert.equal(withoutCreationAdvice(text), 'queue "q" was deleted');
   });
 

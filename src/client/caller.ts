@@ -76,7 +76,7 @@ export interface CallLimits {
 export interface WriteOptions extends CallLimits {
   /**
    * Makes the write take effect once across calls and processes: a repeat within ten minutes
-   * returns the first response. 1 to 64 printable characters without spaces, ideally a UUID.
+   * returns the first response. Another queue, record or run may use the same id. 1 to 64 printable characters without spaces, ideally a UUID.
    * Without it, each call takes effect once, however often the library resends it.
    */
   readonly requestId?: string | undefined;
@@ -150,6 +150,11 @@ export interface ClientWorld {
   readonly hold?: ProcessHold | undefined;
   /** Default: the console. */
   readonly logger?: Logger | undefined;
+  /**
+   * The directory or the addresses of the database. Clients with a place in common use the same
+   * database. Default: no other client does.
+   */
+  readonly places?: readonly string[] | undefined;
   /** Implements `Truba.console`. Absent in browsers. */
   readonly mountConsole?: (options: ConsoleOptions<never>, logger: Logger) => MountedConsole;
 }
@@ -160,6 +165,8 @@ export class Caller {
   readonly random: Random;
   /** Receives errors that belong to no call. */
   readonly logger: Logger;
+  /** See {@link ClientWorld.places}. */
+  readonly places: readonly unknown[];
   readonly stalls: Stalls;
   readonly stopWait: StopWait;
   readonly isolation: Isolation;
@@ -196,6 +203,7 @@ export class Caller {
     this.clock = parts.clock;
     this.random = parts.random;
     this.logger = unfailingLogger(parts.logger ?? consoleLogger);
+    this.places = parts.places ?? [this];
     this.stalls = new Stalls(parts.clock);
     this.stopWait = new StopWait(parts.clock, parts.channel, () => this.retryNow());
     this.isolation = new Isolation(parts.clock, this.logger);

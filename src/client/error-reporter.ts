@@ -1,5 +1,5 @@
 /** Reports background errors to `onError` or the log, so that no worker fails silently. */
-import { TrubaError } from "../base/errors.ts";
+import { hasCode, TrubaError } from "../base/errors.ts";
 import { reasonOf } from "../protocol/reason.ts";
 import type { Caller } from "./caller.ts";
 
@@ -75,10 +75,20 @@ export class ErrorReporter<Subject> {
     else this.#caller.logger.warn({}, text);
   }
 
-  /** Reports the error that stopped the worker permanently. */
-  ended(error: Error): void {
-    if (this.#onError !== undefined) this.#callOnError(this.#onError, error, undefined);
-    else this.#warn(`the handler of ${this.#label} has stopped`, error, {});
+  /** The queue or kind exists, so it may go missing again. */
+  found(): void {
+    this.#hasReportedMissing = false;
+  }
+
+  /**
+   * Reports the error that stopped the worker permanently. If the program cannot learn of it, it
+   * becomes an unhandled rejection: a process without its worker must not look healthy.
+   */
+  ended(error: Error, isAwaited: boolean): void {
+    if (this.#onError !== undefined) return this.#callOnError(this.#onError, error, undefined);
+    this.#warn(`the handler of ${this.#label} has stopped`, error, {});
+    // A program that is still starting its workers may have been told to shut down.
+    if (!isAwaited && !hasCode(error, "CLOSED")) void Promise.reject(error);
   }
 
   #callOnError(onError: OnError<Subject>, error: unknown, subject: Subject | undefined): void {

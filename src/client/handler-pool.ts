@@ -7,7 +7,7 @@ import { PlacedSet } from "../base/placed-set.ts";
 import { guardMethods } from "../base/surplus-arguments.ts";
 import { type Abortable, Attempt, type AttemptWatch } from "./attempt.ts";
 import { Backoff, type BackoffOptions } from "./backoff.ts";
-import type { Caller } from "./caller.ts";
+import { type Caller, type CallLimits, isNodeFull, isTriedAgain } from "./caller.ts";
 import { ErrorReporter, type OnError } from "./error-reporter.ts";
 import { type Duration, optionalMs } from "./duration.ts";
 import type { Running } from "./feed-reader.ts";
@@ -49,6 +49,8 @@ export abstract class HandlerPool<Subject> implements AsyncDisposable, Running {
   readonly #timeoutMs: number | undefined;
   /** Aborted when the worker is closed while handlers are running. */
   readonly #closed = new AbortController();
+  /** Aborted when the worker stops taking work. */
+  readonly #stopped = new AbortController();
   /** The result of {@link finished}, once that was called. */
   #finished: Promise<void> | undefined;
   #onStop: (() => void) | undefined;
@@ -107,7 +109,8 @@ export abstract class HandlerPool<Subject> implements AsyncDisposable, Running {
   }
 
   /**
-   * Resolves when the worker has stopped; rejects if an error stopped it.
+   * Resolves when the worker has stopped; rejects if an error stopped it. Without this call or
+   * `onError`, that error is an unhandled rejection, which ends the process.
    * @example worker.finished().catch((error) => console.error("the worker failed", error));
    */
   finished(): Promise<void> {
@@ -217,8 +220,8 @@ export abstract class HandlerPool<Subject> implements AsyncDisposable, Running {
     this.isolation.join(this.#member);
     if (this.isolation.isPaused) this.#member.follow();
     if (this.#name !== undefined) {
-      const named = { name: this.#name, of: this.#member.of };
-      this.#freeName = takeWorkerName(named, this.#stopTaking, this.#caller.logger);
+      const named = { of: this.#member.of, places: this.#caller.places, stop: this.#stopTaking };
+      this.#freeName = takeWorkerName(this.#name, named);
     }
     if (this.#signal?.aborted === true) this.#stopTaking();
     else onAbort(this.#signal, this.#stopTaking);
@@ -264,15 +267,34 @@ export abstract class HandlerPool<Subject> implements AsyncDisposable, Running {
     this.#reporter.warnRarely(topic, text, pauseMs);
   }
 
-  /** Reports, once, that the queue or kind does not exist yet. */
+  /** Reports that the queue or kind does not exist, once until {@link awaitSource} has found it. */
   protected reportMissing(error: Error): void {
     this.inContext(() => this.#reporter.missing(error));
+  }
+
+  /**
+   * Repeats `find` for as long as the queue or kind is missing, or the node is absent or full.
+   * Rejects with any other error, or when the worker stops.
+   */
+  protected async awaitSource<T>(find: (limited: CallLimits) => Promise<T>): Promise<T> {
+    const { signal } = this.#stopped;
+    for (let failures = 1; ; failures++)
+      try {
+        const found = await find({ signal });
+        this.#reporter.found();
+        return found;
+      } catch (error) {
+        if (signal.aborted || !(error instanceof TrubaError)) throw error;
+        if (error.code === "NOQUEUE" || error.code === "NOKIND") this.reportMissing(error);
+        else if (!(isNodeFull(error) || isTriedAgain(error))) throw error;
+        await this.#caller.pause(this.#caller.waitMs(failures, error), signal);
+      }
   }
 
   protected fail(error: Error): void {
     if (!this.#isTaking) return;
     this.#failure = error;
-    this.inContext(() => this.#reporter.ended(error));
+    this.inContext(() => this.#reporter.ended(error, this.#finished !== undefined));
     this.#stopTaking();
   }
 
@@ -324,6 +346,7 @@ export abstract class HandlerPool<Subject> implements AsyncDisposable, Running {
   readonly #stopTaking = (): void => {
     if (!this.#isTaking) return;
     this.#isTaking = false;
+    this.#stopped.abort();
     this.#freeName?.();
     offAbort(this.#signal, this.#stopTaking);
     this.unsubscribe();

@@ -1,30 +1,31 @@
 /** The named workers of this process. They are global, since a hot reload may reload Truba too. */
-import type { Logger } from "../base/logger.ts";
 
 /** Other copies and versions of the library share this key, and the type of its value. */
-const key = Symbol.for("truba.namedWorkers");
+const key = Symbol.for("truba.workersByName");
 
-/** Stops a worker. `of` names its queue, kind or workflow. */
-type Stop = (() => void) & { readonly of: string };
+interface NamedWorker {
+  /** Its queue, kind or workflow. */
+  readonly of: string;
+  /** See `ClientWorld.places`. */
+  readonly places: readonly unknown[];
+  stop(): void;
+}
 
-/** Stops the worker that had this name. Returns a function that frees the name again. */
-export function takeWorkerName(
-  { name, of }: { readonly name: string; readonly of: string },
-  stop: () => void,
-  logger: Logger,
-): () => void {
-  const scope = globalThis as { [key]?: Map<string, Stop> };
-  const workers = (scope[key] ??= new Map<string, Stop>());
-  const earlier = workers.get(name);
-  if (earlier !== undefined && earlier.of !== of)
-    logger.warn(
-      {},
-      `the worker of ${earlier.of} is stopped, because the worker of ${of} has taken its name "${name}"; give each worker of a process its own name`,
-    );
-  earlier?.();
-  workers.set(
-    name,
-    Object.assign(() => stop(), { of }),
-  );
-  return () => void workers.delete(name);
+/**
+ * Stops the workers with this name that serve the same source in the same database. Returns a
+ * function that frees the name again.
+ */
+export function takeWorkerName(name: string, worker: NamedWorker): () => void {
+  const scope = globalThis as { [key]?: Map<string, Set<NamedWorker>> };
+  const byName = (scope[key] ??= new Map<string, Set<NamedWorker>>());
+  const entry = `${worker.of} ${name}`;
+  const workers = (byName.get(entry) ?? new Set<NamedWorker>()).add(worker);
+  byName.set(entry, workers);
+  for (const other of workers)
+    if (other !== worker && other.places.some((place) => worker.places.includes(place)))
+      other.stop();
+  return () => {
+    workers.delete(worker);
+    if (workers.size === 0) byName.delete(entry);
+  };
 }

@@ -12,6 +12,7 @@ import { RespChannel } from "../client/resp/resp-channel.ts";
 import { clientTimeoutMs, Truba, trubaNames, type TrubaOptions } from "../client/truba.ts";
 import { insertIntoInbox } from "../node/database/inbox-insert.ts";
 import { consoleOf, respBackend } from "./console.ts";
+import { placeOfAddress } from "./database-places.ts";
 
 /** Options of `connect`. */
 export interface ConnectOptions extends TrubaOptions {
@@ -58,12 +59,13 @@ export async function connect(
   const clock = new SystemClock({ keepsAlive: true });
   const random = new SystemRandom();
   const timeoutMs = clientTimeoutMs(options);
+  const nodes = addressList(addresses).map(parseAddress);
   const channel = new RespChannel({
     timeoutMs,
     network: options.tls === undefined ? new NodeNetwork() : tlsNetwork(options.tls),
     clock,
     random,
-    addresses: addressList(addresses).map(parseAddress),
+    addresses: nodes,
     discover: options.discover,
     token: options.token,
     name: options.name,
@@ -71,7 +73,8 @@ export async function connect(
     insert: insertIntoInbox,
   });
   const mountConsole = consoleOf(respBackend(channel));
-  const db = new Truba(channel, { clock, random, mountConsole }, options);
+  const places = nodes.map(placeOfAddress);
+  const db = new Truba(channel, { clock, random, places, mountConsole }, options);
   return Truba.reached(db, (untilMs) => channel.ready(untilMs));
 }
 

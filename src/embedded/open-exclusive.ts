@@ -20,6 +20,7 @@ import { channelClosed } from "../protocol/channel.ts";
 import { administration } from "./administration.ts";
 import { readArchiveOption } from "./archive-option.ts";
 import { consoleOf } from "./console.ts";
+import { placesOfDirectory } from "./database-places.ts";
 import { EmbeddedTruba } from "./embedded-truba.ts";
 import { nodeLoggerOf, nodeOptionsOf } from "./node-options.ts";
 import type { MemoryOptions } from "./open-options.ts";
@@ -39,10 +40,11 @@ export async function openExclusive(
   const hold = givenClock === undefined ? new ProcessHold() : undefined;
   hold?.acquire();
   try {
+    const nodeOptions = nodeOptionsOf(options, { clock, logger });
     const node = await Node.open(
       { clock, random, files, network: new NodeNetwork(), logger },
       {
-        ...nodeOptionsOf(options, { clock, logger }),
+        ...nodeOptions,
         dataDirectory: directory,
         archive: readArchiveOption(options, directory, clock),
         waitForDataMs: optionalMs(options.waitForData, "waitForData"),
@@ -73,9 +75,11 @@ export async function openExclusive(
       void Promise.allSettled([stopping]).then(() => hold?.release());
     });
     const mountConsole = consoleOf((request, signal) => ports.answer(request, signal));
+    const logName = nodeOptions.log?.database.name;
+    const places = inMemory ? undefined : placesOfDirectory(directory, logName, options);
     const truba = new EmbeddedTruba(
       channel,
-      { clock, random, hold, logger: options.logger, mountConsole },
+      { clock, random, hold, logger: options.logger, places, mountConsole },
       options,
       administration({
         listen: (given) => ports.listen(given),

@@ -17,6 +17,7 @@ import type { RespReply } from "../protocol/resp/resp-reply.ts";
 import { type Administered, administration } from "./administration.ts";
 import { readArchiveOption } from "./archive-option.ts";
 import { consoleOf, respBackend } from "./console.ts";
+import { placesOfDirectory } from "./database-places.ts";
 import { type Administration, EmbeddedTruba } from "./embedded-truba.ts";
 import { nodeLoggerOf, nodeOptionsOf } from "./node-options.ts";
 import type { OpenOptions } from "./open-options.ts";
@@ -85,7 +86,7 @@ export async function openShared(path: string, options: OpenOptions): Promise<Em
     hold.release();
     return new EmbeddedTruba(
       channel,
-      { ...world, mountConsole },
+      { ...world, places: placesOfDirectory(path, owner.log, options), mountConsole },
       options,
       ofOwner(caller, channel, { listen, timeoutMs, untilArchived: (wait) => waits.add(wait) }),
     );

@@ -4,13 +4,9 @@
  * previous release sends, and a writer must keep the part that it looks for.
  */
 
+/** The worker of version 0.8.0 looks for " was deleted". */
 export function queueDeletedText(queue: string): string {
   return `queue ${JSON.stringify(queue)} was deleted`;
-}
-
-/** Whether a NOQUEUE is for a queue that was deleted during the request. Names have no spaces. */
-export function saysQueueDeleted(text: string): boolean {
-  return text.includes(" was deleted");
 }
 
 /** Each surface has its own way to create a missing queue or kind. */

@@ -72,8 +72,11 @@ for (const way of ways) {
       await old.stop();
       assert.deepEqual(seen.toSorted(), ["new 2", "new 3", "old 1 false"]);
       const third = here.db.sessions("errand").handle({ name: "mailer" }, () => {});
-      await using _ = here.db.workflows("export").work({ name: "mailer" }, async () => {});
-      await Promise.all([second.finished(), third.finished()]);
+      await using _ = here.db.sessions("errand").handle({ name: "mailer" }, () => {});
+      await third.finished();
+      await jobs.push("4");
+      await until(() => seen.includes("new 4"));
+      await second.stop();
     });
 
     test("a worker reports a missing queue or kind once, and starts when it exists", async () => {
@@ -90,9 +93,7 @@ for (const way of ways) {
       await Promise.all([jobs.push("1"), errands.start("1")]);
       await until(() => seen.length === 4);
       assert.deepEqual(seen.toSorted(), ["NOKIND", "NOQUEUE", "session", "task"]);
-      await jobs.delete();
-      assert.equal((await refusal(worker.finished())).code, "NOQUEUE");
-      assert.equal((await refusal(worker.stop())).code, "NOQUEUE");
+      await worker.stop();
     });
 
     test("a refused call has its caller in the stack, and advises no command of a protocol", async () => {

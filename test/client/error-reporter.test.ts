@@ -51,8 +51,11 @@ suite("failures without onError", () => {
     await jobs.push("one");
     await until(async () => (await jobs.count()).waiting === 0);
     await jobs.delete();
-    await assert.rejects(worker.finished());
-    assert.match(lines.join("\n"), /^the handler of queue "jbos" has stopped: .* was deleted/m);
+    await until(() => lines.some((line) => /"jbos" is waiting: .* was deleted/.test(line)));
+    await worker.stop();
+    await db.close();
+    await assert.rejects(jobs.work(() => {}).finished(), { code: "CLOSED" });
+    assert.match(lines.join("\n"), /^the handler of queue "jbos" has stopped: .* is closed/m);
   });
 
   test("an onError that throws or rejects does not stop the worker", async () => {

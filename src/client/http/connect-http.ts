@@ -55,7 +55,8 @@ export async function connect(
     token: options.token,
     processLabel: processLabel(),
   });
-  const db = new Truba(channel, { clock, random }, options);
+  const places = [first, ...others].map(originOf);
+  const db = new Truba(channel, { clock, random, places }, options);
   return Truba.reached(db, (untilMs) => channel.reach(untilMs));
 }
 

@@ -3,7 +3,6 @@ import { Fifo } from "../../base/fifo.ts";
 import { limits } from "../../base/limits.ts";
 import { present } from "../../base/present.ts";
 import type { Timer } from "../../base/time/clock.ts";
-import { saysQueueDeleted } from "../../protocol/matched-texts.ts";
 import type { DeliveredTask } from "../../protocol/verbs/requests.ts";
 import type { TaskDemand } from "../../protocol/channel.ts";
 import { type Duration, optionalMs } from "../duration.ts";
@@ -25,8 +24,6 @@ export interface TaskFeedOptions {
   readonly detached?: boolean | undefined;
   /** How many more tasks could start now, given `started` unsettled ones. */
   freeHandlers(started: number): number;
-  /** If set, the feed waits for a missing queue, and calls this after each attempt. */
-  readonly onMissing?: (error: Error) => void;
 }
 
 export class TaskFeed implements TaskHolder {
@@ -88,12 +85,6 @@ export class TaskFeed implements TaskHolder {
       items: (tasks) => this.#receive(tasks, subscription),
       settled: () => keeper.settled(),
       lost: (loss) => keeper.disconnected(loss, subscription),
-      retries: (error) => {
-        // Nodes use one code for a missing queue, and for one deleted during the subscription.
-        if (error.code !== "NOQUEUE" || saysQueueDeleted(error.message)) return false;
-        options.onMissing?.(error);
-        return options.onMissing !== undefined;
-      },
       ended: (error) => this.#listener.ended(error),
     });
     this.#subscription = subscription;

@@ -1,11 +1,12 @@
 /** Runs a handler for each task of a queue. */
-import { TrubaError } from "../../base/errors.ts";
+import { hasCode, TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import { present } from "../../base/present.ts";
 import { shown } from "../../base/shown-value.ts";
 import { reasonOf } from "../../protocol/reason.ts";
 import type { Attempt, HandlerContext } from "../attempt.ts";
 import type { BackoffOptions } from "../backoff.ts";
+import type { CallLimits } from "../caller.ts";
 import { FatalError } from "../fatal-error.ts";
 import type { ConsumerParts } from "./consumer.ts";
 import {
@@ -31,8 +32,8 @@ import { counterparts, taskCounterparts } from "../counterparts.ts";
 /** Options of `work`. */
 export interface WorkOptions<Out = unknown, DeadOut = Out> {
   /**
-   * The worker's name, which the console shows. An earlier worker with this name in the same
-   * process is stopped, so a hot reload leaves only one.
+   * The worker's name, which the console shows. It stops this process's earlier worker with the
+   * same name, queue and database, so a hot reload leaves only one.
    */
   readonly name?: string | undefined;
   /** The maximum number of handlers running at a time. Default 1. */
@@ -70,7 +71,8 @@ export interface WorkOptions<Out = unknown, DeadOut = Out> {
   /**
    * Called when a handler throws, an `ack` or `nack` fails, a full node delays a result, or an
    * error ends the worker. Without it, errors go to the `logger` of `open` or the console, at most
-   * once in ten seconds.
+   * once in ten seconds. An error that ends the worker then also ends the process, unless
+   * `finished()` is awaited.
    *
    * To type its value, declare the parameter, as in `task?: Task<Email>`. A `value` that does not
    * fit the schema throws here too.
@@ -109,8 +111,8 @@ export const workNames: NamesOf<WorkOptions> = {
 export type TaskHandler<Out> = (task: Task<Out>, context: HandlerContext) => unknown;
 
 /**
- * A running worker. It stops on `stop`, when its signal aborts, when the queue is deleted, or when
- * the database is closed.
+ * A running worker. It stops on `stop`, when its signal aborts, or when the database is closed. It
+ * waits while its queue is missing or deleted.
  */
 export class Worker<Out> extends HandlerPool<Task<unknown>> {
   readonly #parts: ConsumerParts<Out>;
@@ -126,6 +128,7 @@ export class Worker<Out> extends HandlerPool<Task<unknown>> {
   /** The number of handlers that it has started since. */
   #sliceCount = 0;
   #isYielding = false;
+  #awaitsQueue = false;
   #activeCount = 0;
   #settling = 0;
 
@@ -158,11 +161,10 @@ export class Worker<Out> extends HandlerPool<Task<unknown>> {
       isolates: isolate,
       detached,
       freeHandlers: () => this.#freeHandlers,
-      onMissing: (error: Error) => this.reportMissing(error),
     };
     this.#feed = new TaskFeed(parts, feed, {
       ready: () => this.#fill(),
-      ended: (error) => this.fail(error),
+      ended: (error) => (hasCode(error, "NOQUEUE") ? this.#awaitQueue(error) : this.fail(error)),
     });
     this.#hooks = onDead && this.#startHooks(onDead);
     this.start();
@@ -214,6 +216,30 @@ export class Worker<Out> extends HandlerPool<Task<unknown>> {
 
   protected givenBack(): Promise<void> {
     return this.#feed.givenBack();
+  }
+
+  /** Running tasks of a deleted queue go on. No later task has their numbers, so they settle none. */
+  #awaitQueue(missing: Error): void {
+    if (this.#awaitsQueue) return;
+    this.#awaitsQueue = true;
+    this.suspend("missing", true);
+    this.reportMissing(missing);
+    this.awaitSource((limited) => this.#prepareQueue(limited)).then(
+      () => {
+        this.#awaitsQueue = false;
+        this.suspend("missing", false);
+      },
+      (error: unknown) => this.fail(error as Error),
+    );
+  }
+
+  /** Runs before the worker takes a task of a queue that was missing. Rejects while it still is. */
+  async #prepareQueue(limited: CallLimits): Promise<void> {
+    const { caller, keeper } = this.#parts;
+    const request = { queue: keeper.queue };
+    // A read comes first, so that waiting writes nothing to the log.
+    await caller.call("queue.count", request, limited);
+    if (this.#hooks !== undefined) await caller.call("queue.ondead", request, limited);
   }
 
   get #freeHandlers(): number {
@@ -399,7 +425,7 @@ export class Worker<Out> extends HandlerPool<Task<unknown>> {
       run: (task) => this.#runHook(onDead, task),
       runAlone: (suspect) => this.runAlone(suspect),
       registered: () => this.suspend("onDead", false),
-      missing: (error) => this.reportMissing(error),
+      missing: (error) => this.#awaitQueue(error),
       ended: (error) => this.fail(error),
       settled: () => this.maybeFinish(),
     });

@@ -2,7 +2,6 @@
 import { TrubaError } from "../../base/errors.ts";
 import type { DeliveredSession } from "../../protocol/verbs/requests.ts";
 import type { Attempt, HandlerContext } from "../attempt.ts";
-import { pause } from "../../base/time/pause.ts";
 import type { BackoffOptions } from "../backoff.ts";
 import { isNodeFull } from "../caller.ts";
 import type { Duration } from "../duration.ts";
@@ -18,7 +17,7 @@ import type { ValueCodec } from "../values.ts";
 
 /** Options of `handle`. Without type arguments, they fit every session kind. */
 export interface HandleOptions<In = never, Out = [In] extends [never] ? unknown : In> {
-  /** Stops this process's earlier worker of the same name, as a hot reload needs. */
+  /** Stops this process's earlier handler with the same name, kind and database, for hot reloads. */
   readonly name?: string | undefined;
   /** The maximum number of sessions handled at a time. Default 1. */
   readonly concurrency?: number | undefined;
@@ -33,7 +32,8 @@ export interface HandleOptions<In = never, Out = [In] extends [never] ? unknown 
   readonly signal?: AbortSignal | undefined;
   /**
    * Receives handler errors, failed session writes, and the error that ended the handling. Default:
-   * they are logged (`logger` of `open`, else the console).
+   * they are logged (`logger` of `open`, else the console). An error that ends the handling then also
+   * ends the process, unless `finished()` is awaited.
    *
    * To type its records, declare the parameter, as in `session?: Session<Step>`.
    */
@@ -67,8 +67,7 @@ export interface HandlingParts<In, Out> extends SessionPoolParts {
 export class Handling<In, Out = In> extends SessionPool<Session<never, unknown>> {
   readonly #parts: HandlingParts<In, Out>;
   readonly #handler: SessionHandler<In, Out>;
-  readonly #stopped = new AbortController();
-  #wasKindMissing = false;
+  #kindSearch: Promise<void> | undefined;
   /** The sessions whose handler is running. */
   readonly #running = new Set<HeldSession>();
 
@@ -85,33 +84,27 @@ export class Handling<In, Out = In> extends SessionPool<Session<never, unknown>>
     this.begin(() => this.#awaitKind());
   }
 
-  protected override unsubscribe(): void {
-    this.#stopped.abort();
-    super.unsubscribe();
-  }
-
   protected isWorking(): boolean {
     // A lost session is given back in the background, while its handler may still clean up.
     return [...this.#running].some((held) => held.writesCount === 0 || held.fate === "lost");
   }
 
-  /** A partition may get a new kind only after the pool has subscribed. */
-  protected awaitsKind(): boolean {
-    return this.#wasKindMissing;
+  /** A partition may get a new kind late, or the node may have returned with other data. */
+  protected kindMissing(): void {
+    this.#kindSearch ??= this.useSilence(this.#awaitKind()).then(() => {
+      this.#kindSearch = undefined;
+    });
   }
 
   /** Resolves with the kind's silence timeout in ms, once the kind exists. */
-  async #awaitKind(): Promise<number> {
+  #awaitKind(): Promise<number> {
     const { keeper, kind: name } = this.#parts;
-    const { caller } = keeper;
-    for (let attempts = 1; ; attempts++) {
-      const { kinds } = await caller.call("session.kinds", {});
+    return this.awaitSource(async (limited) => {
+      const { kinds } = await keeper.caller.call("session.kinds", {}, limited);
       const named = kinds.filter(({ kind }) => kind === name);
       if (named.length > 0) return Math.min(...named.map(({ silenceMs }) => silenceMs));
-      this.#wasKindMissing = true;
-      this.reportMissing(new TrubaError("NOKIND", `session kind "${name}" does not exist`));
-      await pause(caller.clock, caller.waitMs(attempts, undefined), this.#stopped.signal);
-    }
+      throw new TrubaError("NOKIND", `session kind "${name}" does not exist`);
+    });
   }
 
   protected async handle(held: HeldSession, delivered: DeliveredSession): Promise<void> {

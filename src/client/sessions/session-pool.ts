@@ -1,6 +1,7 @@
 /**
  * Takes due sessions of one kind and keeps them alive, for session handlers and workflow workers.
  */
+import { must } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
 import { YoungMap } from "../../base/young-map.ts";
 import type { DeliveredSession } from "../../protocol/verbs/requests.ts";
@@ -57,7 +58,12 @@ export abstract class SessionPool<Subject> extends HandlerPool<Subject> {
    */
   protected begin(silenceOf: () => Promise<number>): void {
     this.start();
-    silenceOf().then(
+    void this.useSilence(silenceOf());
+  }
+
+  /** The timeout applies to the sessions that are taken from then on. This never rejects. */
+  protected useSilence(silence: Promise<number>): Promise<void> {
+    return silence.then(
       (silenceMs) => {
         this.#touchEveryMs = silenceMs / heartbeatsPerSilence;
         this.takeWork();
@@ -81,12 +87,11 @@ export abstract class SessionPool<Subject> extends HandlerPool<Subject> {
     return this.#parts.kind;
   }
 
-  /** Called if a partition lacks the kind. Returns whether to subscribe again. */
-  protected abstract awaitsKind(): boolean;
+  /** Called if a partition lacks the kind. The pool keeps trying to subscribe. */
+  protected abstract kindMissing(): void;
 
   protected takeWork(): void {
-    const touchEveryMs = this.#touchEveryMs;
-    if (!this.mayStart || touchEveryMs === undefined) return;
+    if (!this.mayStart || this.#touchEveryMs === undefined) return;
     if (this.#subscription !== undefined) return this.#subscription.scheduleFlush();
     const { keeper } = this.#parts;
     const { channel } = keeper.caller;
@@ -96,7 +101,7 @@ export abstract class SessionPool<Subject> extends HandlerPool<Subject> {
       subscribe: (credit, sink) =>
         channel.sessions({ kinds: [this.takenKind()], credit, isolates: true }, sink),
       items: (sessions) => {
-        for (const one of sessions) this.#take(one, touchEveryMs, subscription);
+        for (const one of sessions) this.#take(one, must(this.#touchEveryMs), subscription);
       },
       // A session's credit returns only after its last write.
       settled: () => Promise.resolve(),
@@ -104,7 +109,10 @@ export abstract class SessionPool<Subject> extends HandlerPool<Subject> {
         const own = [...this.#held].flatMap(([held, from]) => (from === subscription ? held : []));
         keeper.disconnected(loss, new Set(own));
       },
-      retries: ({ code }) => code === "NOKIND" && this.awaitsKind(),
+      retries: ({ code }) => {
+        if (code === "NOKIND") this.kindMissing();
+        return code === "NOKIND";
+      },
       ended: (error) => this.fail(error),
     });
     this.#subscription = subscription;

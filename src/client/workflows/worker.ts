@@ -10,7 +10,7 @@ import { kindOfWorkflow, takenKindWithTails } from "../../protocol/workflow-name
 import type { RunInfo, WorkflowSettings } from "../../protocol/results/workflow-results.ts";
 import { isFinished, workflowDefaults } from "../../protocol/verbs/workflow-fields.ts";
 import type { BackoffOptions } from "../backoff.ts";
-import { type CallLimits, isDiskFull, isTriedAgain, limitNames } from "../caller.ts";
+import { type CallLimits, isNodeFull, isTriedAgain, limitNames } from "../caller.ts";
 import type { Running } from "../feed-reader.ts";
 import type { HeldSession } from "../sessions/held-session.ts";
 import { functionGiven, type NamesOf, optionsOf } from "../options.ts";
@@ -35,7 +35,7 @@ export interface FailingRun {
 
 /** Options of `Workflows.work`. */
 export interface WorkflowWorkOptions {
-  /** Stops this process's earlier worker of the same name, as a hot reload needs. */
+  /** Stops this process's earlier worker with the same name, workflow and database, for hot reloads. */
   readonly name?: string | undefined;
   /** The maximum number of runs executing at a time. Waiting runs do not count. Default 16. */
   readonly concurrency?: number | undefined;
@@ -55,7 +55,8 @@ export interface WorkflowWorkOptions {
   readonly signal?: AbortSignal | undefined;
   /**
    * Receives the errors of attempts that are retried, of failed and blocked runs, and the error
-   * that ended the worker. Default: they are logged (`logger` of `open`, else the console).
+   * that ended the worker. Default: they are logged (`logger` of `open`, else the console). An error
+   * that ends the worker then also ends the process, unless `finished()` is awaited.
    */
   readonly onError?: ((error: unknown, run: FailingRun | undefined) => void) | undefined;
 }
@@ -161,9 +162,8 @@ export class WorkflowWorker extends SessionPool<FailingRun> {
   }
 
   /** A partition was unavailable for the definition, or the workflow was deleted since. */
-  protected awaitsKind(): boolean {
+  protected kindMissing(): void {
     this.#defineLater();
-    return true;
   }
 
   #define(): Promise<TrubaError | undefined> {
@@ -171,8 +171,7 @@ export class WorkflowWorker extends SessionPool<FailingRun> {
     // The node supplies the defaults, since only it knows whether histories are on disk.
     const request = { workflow: definition.name, ...definition.settings, alter: true };
     return defineWhereAvailable(keeper.caller, request).catch((error: unknown) => {
-      if (isDiskFull(error) || (isTriedAgain(error) && error.code === "UNKNOWNOUTCOME"))
-        return error;
+      if (error instanceof TrubaError && (isNodeFull(error) || isTriedAgain(error))) return error;
       throw error;
     });
   }
@@ -184,7 +183,7 @@ export class WorkflowWorker extends SessionPool<FailingRun> {
       this.#defineTimer = undefined;
       this.#define().then(
         (refusal) => refusal && this.#defineLater(),
-        (error: unknown) => (isTriedAgain(error) ? this.#defineLater() : this.fail(error as Error)),
+        (error: unknown) => this.fail(error as Error),
       );
     });
   }

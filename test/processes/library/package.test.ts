@@ -351,20 +351,20 @@ suite("the package", { skip: notBuilt }, () => {
     installed("errors, definitions and named workers work across two copies", () => {
       const text = `const other = require("./node_modules/truba/dist/index.cjs");
         import("truba").then(async (own) => {
-          const [db, otherDb] = [await own.open({ memory: true }), await other.open({ memory: true })];
+          const [db, otherDb] = [await own.open("copies", { shared: true }), await other.open("./copies/", { shared: true })];
           const old = otherDb.queue(own.queue("default")).work({ name: "one" }, () => {});
+          db.queue("default").work({ name: "one" }, () => {});
           const runs = db.workflows(other.workflow("order", { result: other.json() }));
           const fail = ({ attempt }) => Promise.reject(new other.FatalError("attempt " + attempt));
           runs.work({ name: "one" }, (ctx) => ctx.step("fail", fail).catch(String));
           await old.finished();
           console.log(await runs.result((await runs.start()).id));
           console.log(["Cancelled", "FatalError"].map((name) => new own[name]() instanceof other[name]));
+          await otherDb.close();
           await db.close();
         });`;
       const { output } = runNode(folder, "--input-type=commonjs", "--eval", text);
-      const warning =
-        'truba: the worker of queue "default" is stopped, because the worker of workflow "order" has taken its name "one"; give each worker of a process its own name';
-      assert.equal(output, `FatalError: attempt 1\n[ true, true ]\n${warning}\n`);
+      assert.equal(output, "FatalError: attempt 1\n[ true, true ]\n");
     });
 
     installed("truba/bullmq runs a job and throws TrubaError, with `import` and `require`", () => {

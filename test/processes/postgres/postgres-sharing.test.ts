@@ -1,7 +1,9 @@
 /** An instance in an application's database: its settings, its pooler, its cleanup and its stop. */
 import assert from "node:assert/strict";
+import { join } from "node:path";
 import { suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";
+import { open } from "../../../src/index.ts";
 import { eventually } from "../../support/checks.ts";
 import { freshLog, instance } from "../../support/postgres/instances.ts";
 import {
@@ -10,6 +12,7 @@ import {
   noPostgres,
   sql,
 } from "../../support/postgres/postgres-server.ts";
+import { TemporaryDirectory } from "../../support/resources.ts";
 
 const hourMs = 3_600_000;
 
@@ -25,6 +28,26 @@ async function endOf(call: Promise<unknown>): Promise<string> {
 }
 
 suite("an instance in an application's database", { skip: noPostgres, concurrency: 3 }, () => {
+  test("a worker's name replaces a worker of the same schema, from any directory", async () => {
+    await using server = await PostgresServer.create();
+    using folder = new TemporaryDirectory();
+    const openAt = (name: string, logSchema: string) =>
+      open(join(folder.path, name), { log: server.url, logSchema });
+    await using first = await openAt("first", "shop");
+    await using other = await openAt("other", "blog");
+    await using last = await openAt("last", "shop");
+    const ran: string[] = [];
+    const [replaced] = [first, other, last].map((db) =>
+      db.queue("default").work({ name: "mailer" }, (task) => void ran.push(task.text())),
+    );
+    assert.equal(await endOf(must(replaced).finished()), "done");
+    for (const db of [other, last]) await db.queue("default").push("x");
+    await eventually(
+      () => ran.length === 2,
+      () => "a worker has stopped",
+    );
+  });
+
   test(
     "an instance sets its own isolation level, but never through a pooler",
     { skip: noPooler },
