@@ -340,6 +340,23 @@ suite("handlers over HTTP: tasks", () => {
     assert.deepEqual([waiting, delayed, dead, here.inbox.length], [0, 0, 0, 0]);
   });
 
+  test("delivery goes on when a deleted queue exists again", async () => {
+    await using here = await deliveryWorld();
+    const mails = here.db.queue("mails");
+    await mails.create();
+    await mails.push("old");
+    const old = await here.next();
+    await mails.delete();
+    await mails.create();
+    await mails.push("new");
+    old.response.writeHead(204).end();
+    const next = await here.next();
+    assert.deepEqual([next.data["payload"], next.data["attempt"]], [{ text: "new" }, 1]);
+    next.response.writeHead(204).end();
+    await here.deliveries.stop(60_000);
+    assert.deepEqual(await mails.count(), { waiting: 0, delayed: 0, leased: 0, dead: 0 });
+  });
+
   test("delivery waits for a missing queue, then posts a task under one id until it gets a 2xx", async () => {
     await using here = await deliveryWorld();
     await until(() => here.warnings.length > 0, "the missing queue was reported");

@@ -113,7 +113,7 @@ export class Model {
     };
   }
 
-  #body(body: Body): Outcome {
+  #body(body: Exclude<Body, { kind: "upgrade" }>): Outcome {
     if (body.kind === "due") {
       let left = 1_024 - this.#forget(1_024);
       const rows = [...this.records].sort(

@@ -67,7 +67,7 @@ export interface HandlingParts<In, Out> extends SessionPoolParts {
 export class Handling<In, Out = In> extends SessionPool<Session<never, unknown>> {
   readonly #parts: HandlingParts<In, Out>;
   readonly #handler: SessionHandler<In, Out>;
-  #kindSearch: Promise<void> | undefined;
+  #seeksKind = false;
   /** The sessions whose handler is running. */
   readonly #running = new Set<HeldSession>();
 
@@ -91,9 +91,9 @@ export class Handling<In, Out = In> extends SessionPool<Session<never, unknown>>
 
   /** A partition may get a new kind late, or the node may have returned with other data. */
   protected kindMissing(): void {
-    this.#kindSearch ??= this.useSilence(this.#awaitKind()).then(() => {
-      this.#kindSearch = undefined;
-    });
+    if (this.#seeksKind) return;
+    this.#seeksKind = true;
+    void this.useSilence(this.#awaitKind()).then(() => (this.#seeksKind = false));
   }
 
   /** Resolves with the kind's silence timeout in ms, once the kind exists. */

@@ -91,6 +91,8 @@ suite("the memory budget for request ids (P8)", () => {
     await refused;
     // Known ids still get their response, and further new ids fail without waiting.
     await push("order-0");
+    const elsewhere = once(world, "order-0", "record.set", { key: "a", value: Buffer.from("x") });
+    await assert.rejects(elsewhere, { code: "OVERLOADED" });
     await assert.rejects(push("another"), { code: "OVERLOADED" });
     const { waiting } = await world.call("queue.count", { queue: "default" }, detached);
     assert.equal(waiting, count);

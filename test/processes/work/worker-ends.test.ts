@@ -58,6 +58,12 @@ async function assertEnds(program: Program, code: number, output: RegExp): Promi
   assert.match(program.text, output);
 }
 
+async function newToken(): Promise<{ secret: string; yaml: string }> {
+  const { stdout } = await run(["token", "--role", "admin", "--json"]);
+  const { secret, ...entry } = JSON.parse(stdout) as { secret: string };
+  return { secret, yaml: JSON.stringify({ tokens: [entry] }) };
+}
+
 suite("an error that ends a worker", { skip: notBuilt }, () => {
   const creation = `
     for (const source of [db.queue("tasks"), db.queue("batches"), db.sessions("sessions")]) await source.create();`;
@@ -91,11 +97,6 @@ suite("an error that ends a worker", { skip: notBuilt }, () => {
     });
 
   test("a revoked token ends the process of every sort of worker, over RESP and HTTP", async () => {
-    const newToken = async (): Promise<{ secret: string; yaml: string }> => {
-      const { stdout } = await run(["token", "--role", "admin", "--json"]);
-      const { secret, ...entry } = JSON.parse(stdout) as { secret: string };
-      return { secret, yaml: JSON.stringify({ tokens: [entry] }) };
-    };
     const [old, next] = [await newToken(), await newToken()];
     using folder = new TemporaryDirectory();
     const setToken = ({ yaml }: typeof old) => writeFileSync(join(folder.path, "truba.yaml"), yaml);
