@@ -201,11 +201,12 @@ export class PartitionModel {
   }
 }
 
-/** A request id belongs to a record: for a group, that of its first write, or else its first. */
+/** A request id belongs to the records that its operation writes, or else to those that it reads. */
 export function idWithTarget(requestId: string, operation: LoggedOperation["operation"]): string {
   const all = operation.kind === "group" ? operation.operations : [operation];
-  const first = must(all.find(({ kind }) => kind !== "get") ?? all[0]);
-  return `${requestId} of ${must("key" in first ? first.key : undefined)}`;
+  const writes = all.filter(({ kind }) => kind !== "get");
+  const keys = (writes.length > 0 ? writes : all).map((each) => ("key" in each ? each.key : ""));
+  return `${requestId} of ${[...new Set(keys)].sort().join()}`;
 }
 
 const abortCodes: Partial<Record<RecordStatus, "EXISTS" | "NOTFOUND" | "VERSIONCONFLICT">> = {

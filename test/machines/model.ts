@@ -15,7 +15,7 @@ interface Row {
 
 interface Remembered {
   readonly id: string;
-  /** The record to which the id belongs. Absent if it belongs to all. */
+  /** The records to which the id belongs. Absent if it belongs to all. */
   readonly target?: string | undefined;
   readonly step: number;
   readonly number: number;
@@ -201,9 +201,10 @@ function timeOf(id: string): number | undefined {
   return hex === null ? undefined : Number.parseInt(`${hex[1]}${hex[2]}`, 16);
 }
 
-/** The record of the first write, or else of the first read. */
+/** The records that it writes, or else those that it reads. */
 function targetOf(body: Body): string {
   const all = body.kind === "group" ? body.requests : [body];
-  const first = all.find(({ kind }) => kind !== "get") ?? all[0];
-  return first !== undefined && "key" in first ? first.key : "";
+  const writes = all.filter(({ kind }) => kind !== "get");
+  const keys = (writes.length > 0 ? writes : all).map((each) => ("key" in each ? each.key : ""));
+  return [...new Set(keys)].sort().join();
 }

@@ -226,14 +226,15 @@ suite("a program's id belongs to its target (P3)", () => {
       });
     }
 
-  test("P3: a group's id belongs to its first write, whatever it reads before", () => {
+  test("P3: a group's id belongs to the records that it writes, in any order, whatever it reads", () => {
     const replica = new Replica({ indexSeed: 3 });
     replica.one(start, upgrade);
     const send = (request: Request) => codeOf(replica.one(start, withId("order-17", request)));
     assert.equal(send(group(get("x"), set("a", "1"), set("b", "1"))), undefined);
-    assert.equal(send(group(get("y"), set("a", "1"), set("c", "1"))), "REQUESTREUSED");
-    assert.equal(send(set("a", "1")), "REQUESTREUSED");
-    assert.equal(send(set("b", "2")), undefined);
+    assert.equal(send(group(get("y"), set("b", "1"), set("a", "1"))), "REQUESTREUSED");
+    assert.equal(send(group(set("a", "1"), set("c", "1"))), undefined);
+    assert.equal(send(set("a", "1")), undefined);
+    assert.equal(send(group(set("a", "1"), remove("a"))), "REQUESTREUSED");
   });
 });
 

@@ -1,6 +1,6 @@
 /**
- * The target of an operation, to which a program's request id belongs. A target lies in one slot,
- * or else in all partitions, so the number of partitions never decides whether an id is known.
+ * The target of an operation, to which a program's request id belongs. A target lies in one
+ * partition or in all, so the number of partitions never decides whether an id is known.
  *
  * A target is part of a row's key, so it is frozen like any rule of a state machine. It contains
  * nothing that may differ in a retry, such as a trace, an owner or a value.
@@ -85,16 +85,14 @@ export function targetOf({ buffer, code, bodyStart, end }: OperationReader): str
 }
 
 /**
- * The target of a group is that of its first write, so a repeat with other reads or WATCHes is still
- * found. Without a write, it is that of its first operation.
+ * The target of a group is the set of its writes' targets, or without writes that of its reads. So a
+ * repeat is found although it watches other records, or has its keys from an unordered map.
  */
 export function targetOfAll(operations: Buffer): string {
-  let first: string | undefined;
-  for (const operation of operationsIn(operations)) {
-    if (!reads.has(operation.code)) return targetOf(operation);
-    first ??= targetOf(operation);
-  }
-  return first ?? "";
+  const [written, read] = [new Set<string>(), new Set<string>()];
+  for (const operation of operationsIn(operations))
+    (reads.has(operation.code) ? read : written).add(targetOf(operation));
+  return [...(written.size > 0 ? written : read)].sort().join("\n");
 }
 
 const reads: ReadonlySet<number> = new Set([codes.recordGet, codes.recordCheck, codes.queueCheck]);
