@@ -133,8 +133,9 @@ export const slowUnitFiles = filesOf(`
   node/backup/spread-backup node/crash-points node/damage-table node/database/database-checkpoints
   node/disk-outage node/install node/large-writes node/last-reserve node/linear-cost
   node/memory-limit node/node-crash node/replicated node/retired node/routing/forwarding
-  node/routing/gateway-work node/sliced-start partition/equals postgres/connecting
-  postgres/slow-line runner server/follower server/forwarding server/gateway server/http/access
+  node/routing/gateway-work node/shared-limits node/sliced-start partition/equals
+  postgres/connecting postgres/slow-line runner server/follower server/forwarding server/gateway
+  server/http/access
   server/http/api-page server/http/events server/http/openapi server/members server/resp/bounds
   server/resp/bursts server/resp/pipelines server/resp/redis-habits server/resp/takes
   server/status/health server/status/overview server/status/spread-status server/status/task-holders

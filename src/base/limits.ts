@@ -1,6 +1,7 @@
 /**
  * All limits (P8). Each name ends in its unit. `docs/reference/limits.md` is generated from here.
  * It omits the sections marked "(internal)", which hold what users can neither set nor run into.
+ * A limit that is marked "shared" is divided among the partitions by `partition-share.ts`.
  */
 export const limits = {
   // Requests
@@ -29,8 +30,8 @@ export const limits = {
   // Queues
   /** Maximum length of a queue name. */
   queueNameMaxBytes: 255,
-  /** Maximum queues per partition. */
-  queuesMaxCount: 65_536,
+  /** Maximum queues. [Shared](#shared-limits). */
+  queuesMaxCount: 262_144,
   /** Highest size limit, in tasks, that can be set on a queue. */
   queueSizeMaxCount: 2_147_483_647,
   /** Maximum number of distinct priorities in a queue of type `range`. */
@@ -121,18 +122,18 @@ export const limits = {
   progressMaxBytes: 1_024,
   /** Number of most recent failures that are kept with a task. */
   failuresKeptCount: 10,
-  /** `failuresMaxBytes` applies once a partition has more failed tasks than this. */
-  failuresWholeMaxItems: 1_024,
+  /** `failuresMaxBytes` applies once there are more failed tasks than this. [Shared](#shared-limits). */
+  failuresWholeMaxItems: 4_096,
   /**
    * Space for one task's [failures](attempts.md#what-a-failure-records), not counting text that
    * they share with others. Beyond it, earlier failures are shortened.
    */
   failuresMaxBytes: 280,
   /**
-   * Similar failures share one stored text. A nearly full partition adds no text once it has this
-   * many.
+   * Similar failures share one stored text. A nearly full node adds no text once it has this many.
+   * [Shared](#shared-limits).
    */
-  failureSamplesMaxCount: 64,
+  failureSamplesMaxCount: 256,
   /**
    * Maximum credit of a queue or session kind in a nearly full partition. Each success earns 1, and
    * recording a failure spends credit. Without credit, its
@@ -320,11 +321,11 @@ export const limits = {
   historyMaxBytes: 14_680_064,
   /**
    * Default `keepBytes` if finished runs stay in memory: the total size of their histories, per
-   * workflow and partition.
+   * workflow. [Shared](#shared-limits).
    */
-  historiesKeepDefaultBytes: 4_194_304,
-  /** Default `keepBytes` if finished runs move to disk. */
-  historiesOnDiskDefaultBytes: 268_435_456,
+  historiesKeepDefaultBytes: 16_777_216,
+  /** Default `keepBytes` if finished runs move to disk. [Shared](#shared-limits). */
+  historiesOnDiskDefaultBytes: 1_073_741_824,
   /** Default retention time of a finished run's id and result: one day. */
   runKeepDefaultMs: 86_400_000,
   /** Minimum time for which `keepFailed` keeps a run, so that waiting clients get its error. */
@@ -337,8 +338,8 @@ export const limits = {
   questionTimeoutDefaultMs: 50_000,
   /** After its timeout, `ask` waits this long for confirmation that the question was withdrawn. */
   withdrawalWaitMs: 3_000,
-  /** Total size of the answers that a partition keeps in case an `ask` is repeated. */
-  answersKeepBytes: 16_777_216,
+  /** Total size of the answers that are kept in case an `ask` is repeated. [Shared](#shared-limits). */
+  answersKeepBytes: 67_108_864,
   /** Minimum time that an answer is kept, even beyond `answersKeepBytes` or on a full node. */
   answerKeepMinMs: 60_000,
   /**
@@ -545,8 +546,8 @@ export const limits = {
   timeoutGraceMs: 1_000,
 
   // Schedules
-  /** Maximum schedules per partition. */
-  schedulesMaxCount: 10_000,
+  /** Maximum schedules. [Shared](#shared-limits). */
+  schedulesMaxCount: 40_000,
   /** Maximum size of a schedule's payload. */
   schedulePayloadMaxBytes: 65_536,
   /** Maximum characters in each of a schedule's cron pattern, time zone and placeholder. */
@@ -563,6 +564,10 @@ export const limits = {
   // Schedules (internal)
   /** Maximum failing schedules that the status lists by name. The rest are only counted. */
   schedulesShownMaxCount: 20,
+  /** Schedules that fire in one commit, so that many do not delay other requests. Shared. */
+  scheduleRoundMaxCount: 256,
+  /** The time for planning those firings. Shared. */
+  scheduleRoundMaxMs: 4,
 
   // Documents
   /** Maximum UTF-8 length of a source name, which identifies the author of a document change. */
@@ -801,8 +806,11 @@ export const limits = {
   lateAfterMs: 60_000,
   /** A task or a step that has run this long is reported, even if no other work waits for it. */
   hungAfterMs: 600_000,
-  /** A status looks for such a step in this many of a workflow's oldest running runs per partition. */
-  runsCheckedForHangsCount: 20,
+  /**
+   * A status looks for such a step in this many of a workflow's oldest running runs.
+   * [Shared](#shared-limits).
+   */
+  runsCheckedForHangsCount: 80,
   /**
    * Number of latest deliveries that decide whether a queue is
    * [failing](queues-and-sessions.md#health). More than half must have failed.
@@ -841,8 +849,8 @@ export const limits = {
   durationSampleMaxCount: 256,
   /** Maximum leases of one queue that are read to find the longest. */
   leasesReadMaxCount: 1_000,
-  /** Rows of 56 bytes for the charts of a partition's queues: one per busy queue and interval. */
-  queueActivityMaxRows: 65_536,
+  /** Rows of 56 bytes for the charts of queues: one per busy queue and interval. Shared. */
+  queueActivityMaxRows: 262_144,
   /** Maximum leases that are read to count the tasks of a queue's workers. */
   heldTasksReadMaxCount: 10_000,
   /** Maximum workers that one node lists for a queue. */
@@ -879,6 +887,8 @@ export const limits = {
   earlyPopMaxCount: 16,
   /** Maximum expired or due rows that one background operation processes. */
   dueMaxRows: 1_024,
+  /** Such operations in one commit, while there is a backlog. Shared. */
+  dueSlicesMaxCount: 4,
   /** Operations between two comparisons of a partition's digest across its replicas. */
   digestEveryOperations: 65_536,
   /** Fraction by which log time slows down while it is ahead of the wall clock. */

@@ -14,6 +14,8 @@ import type { WorkCounters } from "./work-counters.ts";
 export interface MachineContext {
   /** The feature level that the partition has applied. */
   level(): number;
+  /** The partition's part of a limit that all partitions share. */
+  shareOf(limit: number): number;
   readonly notices: Notices;
   readonly messages: MessageMachine;
   readonly pressure: PressureMachine;

@@ -121,6 +121,8 @@ const ruleLevels = {
   oversizedSuccess: 6,
   /** A program's request id belongs to the target of its operation, not to the partition. */
   requestTargets: 6,
+  /** With fewer than four partitions, each has a larger part of the limits that they share. */
+  sharedLimits: 6,
 } as const;
 
 export type Rule = keyof typeof ruleLevels;

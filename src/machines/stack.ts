@@ -6,6 +6,7 @@ import { assert, must } from "../base/assert.ts";
 import { TrubaError } from "../base/errors.ts";
 import { minLevel } from "../base/feature-level.ts";
 import { limits } from "../base/limits.ts";
+import { partitionShare, smallestShare } from "../base/partition-share.ts";
 import type { Steps } from "../base/time/steps.ts";
 import type { State } from "../state/state.ts";
 import { AnswerValues } from "../values/answer-values.ts";
@@ -71,6 +72,8 @@ export class MachineStack {
   readonly once: Once;
   /** The stored outcomes of format 1 batches. */
   readonly releasedOnce: ReleasedOutcomes;
+  /** See `MachineContext`. */
+  readonly shareOf: (limit: number) => number;
   readonly #state: State;
   readonly #machines: readonly Machine[];
   readonly #holders: readonly Holder[];
@@ -83,7 +86,11 @@ export class MachineStack {
   constructor(
     state: State,
     moment: Moment,
-    options: { releasedMaxBytes: number; values?: ValueSource | undefined },
+    options: {
+      partitionsCount: number;
+      releasedMaxBytes: number;
+      values?: ValueSource | undefined;
+    },
   ) {
     this.#state = state;
     this.values = new RowValues(options.values);
@@ -95,7 +102,13 @@ export class MachineStack {
     this.messages = new MessageMachine(state);
     this.pressure = new PressureMachine(state, () => this.queues.pressureChanged());
     const { notices, messages, pressure, work, values, answers } = this;
-    const context = { level, notices, messages, pressure, work, values, answers };
+    const { partitionsCount } = options;
+    const shareOf = (limit: number): number =>
+      supports(level(), "sharedLimits")
+        ? partitionShare(limit, partitionsCount)
+        : smallestShare(limit);
+    this.shareOf = shareOf;
+    const context = { level, shareOf, notices, messages, pressure, work, values, answers };
     this.queues = new QueueMachine(state, moment, context);
     this.sessions = new SessionMachine(state, context);
     this.workflows = new WorkflowMachine(state, this.sessions);

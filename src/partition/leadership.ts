@@ -10,6 +10,7 @@ import type { OutcomeSink } from "./answer.ts";
 import type { DigestCheck } from "./digest-check.ts";
 import { HistoryDuty, type HistoryParts } from "./history-duty.ts";
 import { RequestIdExpiry } from "./request-id-expiry.ts";
+import { proposeSlices } from "./overdue-slices.ts";
 import { type OwnOperation, ended } from "./own-operations.ts";
 import { PressureDuty, type PressureParts } from "./pressure-duty.ts";
 import { ReservationExpiry } from "./reservations.ts";
@@ -28,6 +29,8 @@ interface LeadershipParts extends WallParts, PressureParts, HistoryParts {
   readonly silence: FailureDetector | undefined;
 }
 
+const due = { code: operationCodes.due, encode() {} };
+
 export class Leadership implements OutcomeSink {
   readonly term: number;
   readonly #parts: LeadershipParts;
@@ -39,13 +42,15 @@ export class Leadership implements OutcomeSink {
   readonly #reservations = new ReservationExpiry();
   /** Whether a `digest` or `due` operation from this leader is not applied yet. */
   #proposing = false;
+  /** The log time at which the last `due` operation was proposed. */
+  #dueProposedAtMs = -Infinity;
   #ended = false;
 
   /**
    * The log must be applied up to the first entry of `term`. Log time resumes from its last stamp.
    */
   constructor(parts: LeadershipParts) {
-    const { clock, logClock, moment, stack } = parts;
+    const { clock, logClock, moment } = parts;
     this.term = parts.term;
     this.#parts = parts;
     logClock.reach(moment.timestamp);
@@ -54,7 +59,7 @@ export class Leadership implements OutcomeSink {
       () => logClock,
       () => this.#proposeDue(),
     );
-    this.#forgetting = new RequestIdExpiry({ ...parts, once: stack.once });
+    this.#forgetting = new RequestIdExpiry(parts);
     this.#wall = new WallClockDuties(parts);
     this.#pressure = new PressureDuty(parts);
     this.#histories = new HistoryDuty(parts);
@@ -129,16 +134,15 @@ export class Leadership implements OutcomeSink {
   }
 
   #proposeDue(): void {
-    const { partition, logClock } = this.#parts;
+    const { partition, logClock, stack } = this.#parts;
     if (this.#ended || this.#proposing || !partition.mayPropose) return;
     if (this.#nextDue() > logClock.now()) {
       this.propose();
       return;
     }
     this.#proposing = true;
-    const writer = partition.open();
-    writer.begin(operationCodes.due, undefined);
-    writer.end();
-    partition.enqueue(this, 0);
+    const isBehind = stack.nextDue() <= this.#dueProposedAtMs;
+    this.#dueProposedAtMs = logClock.now();
+    proposeSlices(this.#parts, { operation: due, isBehind, sink: this });
   }
 }

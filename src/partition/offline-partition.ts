@@ -59,7 +59,11 @@ export class OfflinePartition {
     const { moment } = this;
     const state = new State(random.u32());
     const releasedMaxBytes = Math.floor(releasedOutcomesMaxBytes / partitions);
-    const stack = new MachineStack(state, moment, { releasedMaxBytes, values });
+    const stack = new MachineStack(state, moment, {
+      partitionsCount: partitions,
+      releasedMaxBytes,
+      values,
+    });
     const shared = { node: 0, state, stack, moment, digest: this.#digest, writers: this.#writers };
     const log = new AbsentLog();
     this.id = id;

@@ -96,6 +96,7 @@ export interface PartitionParts {
   readonly nameOf?: (node: number) => string;
   /** Identifies this process of the node. It is unique across all nodes and restarts. */
   readonly incarnation: number;
+  readonly partitionsCount: number;
   /** See `MachineStack`. */
   readonly releasedMaxBytes: number;
   /** Absent without a replica. */

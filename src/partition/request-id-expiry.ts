@@ -7,10 +7,11 @@
 import type { Clock, Timer } from "../base/time/clock.ts";
 import { limits } from "../base/limits.ts";
 import type { Moment } from "../machines/machine.ts";
-import type { Once } from "../machines/once/once.ts";
 import { type OperationWriter, operationCodes } from "../machines/operation.ts";
 import type { Outcome } from "../machines/outcome.ts";
+import type { MachineStack } from "../machines/stack.ts";
 import type { OutcomeSink } from "./answer.ts";
+import { proposeSlices } from "./overdue-slices.ts";
 import type { ProposalTarget } from "./proposal-target.ts";
 
 const noteMaxMs = 5_000;
@@ -25,7 +26,7 @@ interface Note {
 interface ForgettingParts {
   readonly clock: Clock;
   readonly moment: Moment;
-  readonly once: Once;
+  readonly stack: MachineStack;
   readonly partition: ProposalTarget;
 }
 
@@ -34,6 +35,7 @@ export class RequestIdExpiry implements OutcomeSink {
   #notes: Note[] = [];
   #timer: Timer | undefined;
   #proposing = false;
+  #isBehind = false;
 
   constructor(parts: ForgettingParts) {
     this.#parts = parts;
@@ -41,8 +43,8 @@ export class RequestIdExpiry implements OutcomeSink {
 
   /** Must be called after operations were applied. */
   applied(): void {
-    const { clock, moment, once } = this.#parts;
-    if (once.count === 0) return;
+    const { clock, moment, stack } = this.#parts;
+    if (stack.once.count === 0) return;
     const nowMs = clock.monotonicMs();
     const last = this.#notes.at(-1);
     if (last !== undefined && nowMs - last.sinceMs < noteMaxMs) last.number = moment.number;
@@ -59,12 +61,14 @@ export class RequestIdExpiry implements OutcomeSink {
   settle(_tag: number, outcome: Outcome): void {
     this.#proposing = false;
     if (outcome.kind !== "count") return;
-    if (outcome.count < limits.dueMaxRows) this.#notes.shift();
+    this.#isBehind = outcome.count >= limits.dueMaxRows;
+    if (!this.#isBehind) this.#notes.shift();
     this.#maybePropose(this.#parts.clock.monotonicMs());
   }
 
   #maybePropose(nowMs: number): void {
-    const { clock, once, partition } = this.#parts;
+    const { clock, partition } = this.#parts;
+    const { once } = this.#parts.stack;
     if (once.count === 0) this.#notes = [];
     if (this.#proposing) return;
     let [first] = this.#notes;
@@ -84,8 +88,8 @@ export class RequestIdExpiry implements OutcomeSink {
     }
     this.#proposing = true;
     const encode = (writer: OperationWriter): void => writer.f64(first.number);
-    partition.open().write({ code: operationCodes.forget, encode }, undefined);
-    partition.enqueue(this, 0);
+    const operation = { code: operationCodes.forget, encode };
+    proposeSlices(this.#parts, { operation, isBehind: this.#isBehind, sink: this });
   }
 }
 

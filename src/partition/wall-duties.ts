@@ -4,8 +4,9 @@
  * stays deterministic.
  */
 import type { Clock } from "../base/time/clock.ts";
+import { limits } from "../base/limits.ts";
 import type { Logger } from "../base/logger.ts";
-import { type Operation, operationCodes } from "../machines/operation.ts";
+import { type OperationWriter, operationCodes } from "../machines/operation.ts";
 import type { Outcome } from "../machines/outcome.ts";
 import { awaitsWrongTime, nextStep } from "../machines/schedules/due-times.ts";
 import { stepOperation } from "../machines/schedules/schedule-operation.ts";
@@ -13,6 +14,7 @@ import { keyOf, keyText } from "../machines/schedules/schedule-row.ts";
 import type { MachineStack } from "../machines/stack.ts";
 import type { OutcomeSink } from "./answer.ts";
 import { LogAlarm, type TimeLine } from "./log-alarm.ts";
+import { proposeSlices } from "./overdue-slices.ts";
 import type { LocalLimits, ProposalTarget } from "./proposal-target.ts";
 
 export interface WallParts {
@@ -23,9 +25,6 @@ export interface WallParts {
   readonly partition: ProposalTarget & { readonly admission: LocalLimits };
 }
 
-/** Limits on one round of steps, so that many schedules due at once do not delay other requests. */
-const roundMaxSteps = 64;
-const roundMaxMs = 1;
 /** A clock that is set back by less than this delays the schedules without a warning. */
 const setBackWarnMs = 3_600_000;
 
@@ -35,6 +34,8 @@ export class WallClockDuties implements OutcomeSink {
   readonly #alarm: LogAlarm;
   /** The number of proposed operations that have no outcome yet. */
   #proposed = 0;
+  /** The wall time in the last operation that releases delayed tasks. */
+  #releasedUpToMs = -Infinity;
   /** Set from a failure until the next tick, since an immediate retry would fail as well. */
   #isPaused = false;
   /** Whether a failure has been logged since the last success. */
@@ -61,8 +62,7 @@ export class WallClockDuties implements OutcomeSink {
     const wallMs = nextAtMs === Infinity ? 0 : this.#wall.now();
     this.#alarm.set(nextAtMs > wallMs ? nextAtMs : Infinity);
     if (nextAtMs > wallMs) return;
-    if (this.#parts.stack.nextWallClockDue() <= wallMs)
-      this.#write({ code: operationCodes.dueByWall, encode: (writer) => writer.f64(wallMs) });
+    if (this.#parts.stack.nextWallClockDue() <= wallMs) this.#proposeReleases(wallMs);
     if (this.#mayFire) this.#proposeSteps(wallMs);
   }
 
@@ -129,19 +129,25 @@ export class WallClockDuties implements OutcomeSink {
     });
   }
 
-  #proposeSteps(wallMs: number): void {
-    const { clock, stack } = this.#parts;
-    const endMs = clock.monotonicMs() + roundMaxMs;
-    stack.schedules.table.eachDue(wallMs, (schedule) => {
-      this.#write(stepOperation(schedule, nextStep(schedule, wallMs)));
-      return this.#proposed < roundMaxSteps && clock.monotonicMs() < endMs;
-    });
+  #proposeReleases(wallMs: number): void {
+    const isBehind = this.#parts.stack.nextWallClockDue() <= this.#releasedUpToMs;
+    const encode = (writer: OperationWriter): void => writer.f64(wallMs);
+    const operation = { code: operationCodes.dueByWall, encode };
+    this.#releasedUpToMs = wallMs;
+    this.#proposed++;
+    proposeSlices(this.#parts, { operation, isBehind, sink: this });
   }
 
-  #write(operation: Omit<Operation, "slot">): void {
-    const { partition } = this.#parts;
-    this.#proposed++;
-    partition.open().write(operation, undefined);
-    partition.enqueue(this, 0);
+  #proposeSteps(wallMs: number): void {
+    const { clock, stack, partition } = this.#parts;
+    const maxCount = stack.shareOf(limits.scheduleRoundMaxCount);
+    const endMs = clock.monotonicMs() + stack.shareOf(limits.scheduleRoundMaxMs);
+    stack.schedules.table.eachDue(wallMs, (schedule) => {
+      const step = stepOperation(schedule, nextStep(schedule, wallMs));
+      this.#proposed++;
+      partition.open().write(step, undefined);
+      partition.enqueue(this, 0);
+      return this.#proposed < maxCount && clock.monotonicMs() < endMs;
+    });
   }
 }

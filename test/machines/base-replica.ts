@@ -35,6 +35,7 @@ export class BaseReplica {
     this.slab = slab;
     this.state = new State(indexSeed, slab);
     this.stack = new MachineStack(this.state, this.moment, {
+      partitionsCount: 1,
       releasedMaxBytes,
       values: this.values,
     });

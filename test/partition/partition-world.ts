@@ -166,6 +166,7 @@ export class PartitionWorld<L extends SharedLog = MemoryLog> implements OutcomeS
       load: this.load,
       node: this.#node,
       incarnation: this.writer,
+      partitionsCount: 1,
       releasedMaxBytes: 1_048_576,
       idRoom: this.idRoom,
       watch: this.#watch,

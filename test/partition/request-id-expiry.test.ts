@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { limits } from "../../src/base/limits.ts";
-import type { Once } from "../../src/machines/once/once.ts";
 import { OperationWriter } from "../../src/machines/operation.ts";
 import { RequestIdExpiry } from "../../src/partition/request-id-expiry.ts";
+import type { MachineStack } from "../../src/machines/stack.ts";
 import type { ProposalTarget } from "../../src/partition/proposal-target.ts";
 import { SimulatedClock } from "../../simulator/simulated-clock.ts";
 import { versionSeven } from "../machines/replica.ts";
@@ -123,7 +123,7 @@ suite("request id expiry (P3)", () => {
     const forgetting = new RequestIdExpiry({
       clock,
       moment: { timestamp: 0, position: 1, number: 1, seed: 0 },
-      once: { count: 1, hasUpTo: () => true } as unknown as Once,
+      stack: { once: { count: 1, hasUpTo: () => true } } as unknown as MachineStack,
       partition: {
         mayPropose: true,
         open: () => writer,

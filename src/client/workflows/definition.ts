@@ -126,8 +126,10 @@ export interface WorkflowOptions<
   /** How long the id and result of a finished run are kept, at least 1 s. Default 1 day. */
   readonly keep?: Duration | undefined;
   /**
-   * How many bytes each partition keeps of the histories and events of finished runs. The oldest
-   * are dropped first. Default 256 MiB, or 4 MiB in memory.
+   * How many bytes are kept of the histories and events of finished runs. The oldest are dropped
+   * first. Default 1 GiB, or 16 MiB in memory.
+   *
+   * With several partitions, each keeps this much, and they share the default.
    */
   readonly keepBytes?: number | undefined;
   /**

@@ -14,8 +14,8 @@ import type { Steps } from "../../base/time/steps.ts";
 import type { TaskFailure } from "../../protocol/results/queue-results.ts";
 import type { State } from "../../state/state.ts";
 import type { Table } from "../../state/table.ts";
+import type { MachineContext } from "../notices.ts";
 import { NumberedRows } from "../numbered-rows.ts";
-import type { PressureMachine } from "../pressure.ts";
 import { type SlotByNumber, type TableSlots, inAllPartitions, slotsByKey } from "../row-slots.ts";
 import { Samples, sampleIdOf, wordsOf } from "./samples.ts";
 import { TextReader, TextWriter, eachSampleId } from "./text-codec.ts";
@@ -27,10 +27,10 @@ const unrecorded = "the reason was not recorded, because a node was nearly full"
 export class FailureRows {
   readonly #rows: NumberedRows;
   readonly #samples: Samples;
-  readonly #pressure: PressureMachine;
+  readonly #context: MachineContext;
 
-  constructor(state: State, ids: { rows: number; samples: number }, pressure: PressureMachine) {
-    this.#pressure = pressure;
+  constructor(state: State, ids: { rows: number; samples: number }, context: MachineContext) {
+    this.#context = context;
     this.#samples = new Samples(state, ids.samples);
     this.#rows = new NumberedRows(state, ids.rows, (_number, body, change) =>
       eachSampleId(body, (id) => this.#samples.countUse(id, change === "add" ? 1 : -1)),
@@ -81,11 +81,11 @@ export class FailureRows {
 
   /** `failures` are oldest first, and at least one. */
   put(number: number, failures: readonly TaskFailure[]): void {
-    const isShort = this.#pressure.has("shortensTexts");
+    const isShort = this.#context.pressure.has("shortensTexts");
     const kept = failures.toReversed().map((each) => (isShort ? this.#ifShared(each) : each));
     let wholeCount = isShort ? 0 : kept.length;
     let body = this.#encode(kept, wholeCount);
-    const isBounded = isShort || this.count > limits.failuresWholeMaxItems;
+    const isBounded = isShort || this.count > this.#context.shareOf(limits.failuresWholeMaxItems);
     const maxBytes = isBounded ? limits.failuresMaxBytes : Infinity;
     // Earlier failures give way: first their own words, and then they themselves.
     while (body.length > maxBytes && kept.length > 1) {
@@ -104,7 +104,7 @@ export class FailureRows {
   /** Leaves out the texts that would need one sample too many. */
   #ifShared(failure: TaskFailure): TaskFailure {
     const { rows } = this.#samples;
-    if (rows.table.count < limits.failureSamplesMaxCount) return failure;
+    if (rows.table.count < this.#context.shareOf(limits.failureSamplesMaxCount)) return failure;
     const lacking = textsOf(failure).findIndex((text) => !rows.has(sampleIdOf(wordsOf(text))));
     if (lacking < 0) return failure;
     return { ...without(failure, "stack"), ...(lacking === 0 && { reason: unrecorded }) };

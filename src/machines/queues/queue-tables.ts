@@ -22,6 +22,7 @@ import { BundleList } from "./bundle-list.ts";
 import { BundleRows } from "./rows/bundle-row.ts";
 import { Deaths, anyDeath } from "./deaths.ts";
 import { FairGroups } from "./fair-groups.ts";
+import { ActivityRing } from "./health/activity-ring.ts";
 import { QueueMeter } from "./health/queue-meter.ts";
 import { DedupRows } from "./rows/dedup-rows.ts";
 import { DeliveryRows, dead, delayed, leased, waiting } from "./rows/delivery-row.ts";
@@ -117,7 +118,7 @@ export class QueueTables {
     this.#moment = moment;
     this.#heap = state.heap;
     this.context = context;
-    this.meter = new QueueMeter(moment, state.heap);
+    this.meter = new QueueMeter(moment, state.heap, new ActivityRing(moment, context));
     this.queues = new QueueRows(state);
     this.tasks = new TaskRows(state);
     this.bundles = new BundleRows(state);

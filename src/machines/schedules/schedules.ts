@@ -119,7 +119,7 @@ export class ScheduleMachine implements Machine {
   #create(definition: Definition, moment: Moment): Outcome {
     const key = keyOf(definition);
     const known = this.table.get(key);
-    if (known === undefined && this.table.count >= limits.schedulesMaxCount)
+    if (known === undefined && this.table.count >= this.#context.shareOf(limits.schedulesMaxCount))
       return errorOutcome(
         "TOOMANY",
         `the partition of ${keyText(key)} has ${this.table.count} schedules, which is the limit`,

@@ -64,7 +64,7 @@ export class SessionNotes {
     this.#rows = new PlacedRows(state, tableId);
     this.#signals = new SessionRecords(state, context, this.#rows, signalReferences);
     this.#context = context;
-    this.lastErrors = new FailureRows(state, failureTableIds, context.pressure);
+    this.lastErrors = new FailureRows(state, failureTableIds, context);
   }
 
   slots(ofSession: SlotByNumber): TableSlots[] {

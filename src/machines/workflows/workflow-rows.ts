@@ -149,7 +149,9 @@ export class WorkflowRows {
   #keepBytesAt(address: number): number {
     const stored = this.#table.f64(address, 16);
     if (stored !== defaultKeepBytes) return stored;
-    return this.offloads ? limits.historiesOnDiskDefaultBytes : limits.historiesKeepDefaultBytes;
+    return this.#sessions.context.shareOf(
+      this.offloads ? limits.historiesOnDiskDefaultBytes : limits.historiesKeepDefaultBytes,
+    );
   }
 
   #bytesOf(address: number): number {

@@ -52,7 +52,14 @@ export class ReplicaDamage extends Error {
 /** The parts that all partitions of a node share. */
 export type SharedParts = Omit<
   PartitionParts,
-  "id" | "log" | "store" | "logClock" | "releasedMaxBytes" | "waiters" | "values"
+  | "id"
+  | "log"
+  | "store"
+  | "logClock"
+  | "partitionsCount"
+  | "releasedMaxBytes"
+  | "waiters"
+  | "values"
 >;
 
 interface ReplicasParts {
@@ -370,6 +377,7 @@ export class Replicas {
       id,
       log,
       store: disk.store(id),
+      partitionsCount: plans.length,
       releasedMaxBytes,
       values: log instanceof AbsentLog ? undefined : this.#parts.values.newState(id),
       kinds,

@@ -110,11 +110,15 @@ export function workflowsIn({ stack }: Partition, nowMs: number): WorkflowStatus
 
 /** The longest running step, if it may hang. A run with such a step soon is among the oldest. */
 function longStepIn(
-  { workflows }: Partition["stack"],
+  { workflows, shareOf }: Partition["stack"],
   workflow: string,
   nowMs: number,
 ): WorkflowStatus["longStep"] {
-  const request = { workflow, state: "running", count: limits.runsCheckedForHangsCount } as const;
+  const request = {
+    workflow,
+    state: "running",
+    count: shareOf(limits.runsCheckedForHangsCount),
+  } as const;
   return workflows.reads
     .list(request, Infinity)
     .runs.flatMap(({ id, runningSteps = [] }) =>

@@ -1,5 +1,6 @@
 /** The states of a run, and the fields that the workflow verbs share. */
 import { limits } from "../../base/limits.ts";
+import { smallestShare } from "../../base/partition-share.ts";
 import type { RunState, WorkflowSettings } from "../results/workflow-results.ts";
 import {
   type ValuesOf,
@@ -348,7 +349,7 @@ export const settings = {
     max: limits.delayMaxMs,
   }),
   keepBytes: count(
-    "maximum total size in bytes of the finished runs' histories and events, per partition (default: 256 MiB, or 4 MiB in memory)",
+    "maximum total size in bytes of the finished runs' histories and events, per partition (default: its share of 1 GiB, or of 16 MiB in memory)",
   ),
   maxBytes: count("maximum size of one run's history in bytes", {
     min: 1_024,
@@ -394,7 +395,7 @@ export type WorkflowInfo = ValuesOf<typeof definition>;
 export const workflowDefaults: WorkflowSettings = {
   version: 1,
   keepMs: limits.runKeepDefaultMs,
-  keepBytes: limits.historiesKeepDefaultBytes,
+  keepBytes: smallestShare(limits.historiesKeepDefaultBytes),
   maxBytes: limits.historyDefaultBytes,
   silenceMs: limits.silenceDefaultMs,
 };

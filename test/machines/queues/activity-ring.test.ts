@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";
 import { limits } from "../../../src/base/limits.ts";
+import { smallestShare } from "../../../src/base/partition-share.ts";
 import { ActivityRing } from "../../../src/machines/queues/health/activity-ring.ts";
 import { counters } from "../../../src/machines/queues/health/counters.ts";
 import { defaultRules } from "../../../src/machines/queues/rows/queue-rules.ts";
@@ -11,7 +12,7 @@ import { HeapMeter } from "../../../src/state/heap-meter.ts";
 /** Adds `n` tasks to each queue in interval `n`, and reads the first queue's history. */
 function record({ queuesCount, intervalsCount }: { queuesCount: number; intervalsCount: number }) {
   const moment = { number: 0, timestamp: 0, position: 0, seed: 0 };
-  const ring = new ActivityRing(moment);
+  const ring = new ActivityRing(moment, { shareOf: smallestShare });
   const row = { name: Buffer.from("q"), createdAtMs: 0, paused: false, rules: defaultRules };
   const queues = Array.from(
     { length: queuesCount },
@@ -39,7 +40,7 @@ suite("the ring of queue activity", () => {
   test("a full ring reports only the intervals that it has whole", () => {
     assert.deepEqual(record({ queuesCount: 1_000, intervalsCount: 100 }), {
       added: range(35, 100),
-      bytes: 56 * limits.queueActivityMaxRows,
+      bytes: 56 * smallestShare(limits.queueActivityMaxRows),
     });
   });
 });

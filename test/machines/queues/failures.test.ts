@@ -140,6 +140,24 @@ suite("the texts of failures", () => {
     });
   });
 
+  for (const [level, wholeCount] of [
+    [5, 1_024],
+    [6, 4_096],
+  ] as const) {
+    test(`earlier failures stay whole among ${wholeCount} failed tasks at level ${level}`, () => {
+      const world = new World(wholeCount + 1, {}, level);
+      const failTwice = (): string | undefined => {
+        const first = world.popOne(queue);
+        world.fail(first, textsOf(longReasonOf(first)));
+        const second = world.popOne(queue);
+        world.fail(second, { ...textsOf(longReasonOf(second)), delayMs: 60_000 });
+        return world.failuresOf(first.task)[0]?.reason;
+      };
+      const reasons = Array.from({ length: wholeCount + 1 }, failTwice);
+      assert.equal(reasons.indexOf("no token …"), wholeCount);
+    });
+  }
+
   test("a failure after the upgrade keeps the earlier failures and the progress", () => {
     const world = new World(1, {}, 3);
     const first = world.popOne(queue);

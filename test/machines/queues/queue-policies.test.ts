@@ -263,7 +263,7 @@ suite("queue operations that are rejected when applied", () => {
 
   test("rejects a queue beyond the partition's limit with TOOMANY", () => {
     const world = new QueueWorld(new Slab());
-    const steps = Array.from({ length: limits.queuesMaxCount - 1 }, (_, i) => ({
+    const steps = Array.from({ length: 65_535 }, (_, i) => ({
       verb: "queue.create" as const,
       request: { queue: `q${i}`, maxDeliveries: 1, deadLetter: i === 0 ? "{q0}.dead" : null },
     }));

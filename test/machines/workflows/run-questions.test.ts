@@ -11,8 +11,8 @@ const answer = ({ stack }: RunReplica, question = "q") =>
 const taking = { seen: 1, used: "[0]", replies: "answered q 7" };
 
 /** A held run with the pending question "q". */
-function asked() {
-  const replica = RunReplica.with({}, 4);
+function asked(level = 4) {
+  const replica = RunReplica.with({}, level);
   const held = replica.begin("r");
   replica.apply(operation("workflow.ask", { ...request("q"), timeoutMs: 1_000 }), "first");
   return { replica, held };
@@ -93,24 +93,33 @@ suite("the questions of a run", () => {
     assert.equal(replica.stack.workflows.questions.count, 0);
   });
 
-  test("P8: answers beyond their budget go after a minute, and all ids after ten", () => {
-    const { replica, held } = asked();
-    const { questions } = replica.stack.workflows;
-    const large = `"${"x".repeat(999_000)}"`;
-    replica.turn(held, "hold", taking);
-    for (let at = 1; at <= 18; at++) {
-      replica.apply(operation("workflow.ask", request(`q${at}`)));
-      replica.turn(held, "hold", { used: `[${at}]`, replies: `answered q${at} ${large}` });
-    }
-    drain(replica, limits.answerKeepMinMs - 1_000);
-    assert.equal(answer(replica, "q1").state, "answered");
-    drain(replica, 3_000);
-    assert.ok(questions.dataBytes <= limits.answersKeepBytes);
-    assert.throws(() => answer(replica, "q1"), { code: "REQUESTDONE" });
-    assert.deepEqual([answer(replica).output, answer(replica, "q18").state], ["7", "answered"]);
-    drain(replica, limits.onceWindowMs);
-    assert.deepEqual([questions.count, questions.dataBytes], [0, 0]);
-  });
+  for (const [level, mib] of [
+    [5, 16],
+    [6, 64],
+  ] as const)
+    test(`P8: answers beyond ${mib} MiB go after a minute at level ${level}, and all ids after ten`, () => {
+      const { replica, held } = asked(level);
+      const count = Math.floor((mib * 2 ** 20) / 999_000) + 2;
+      const { questions } = replica.stack.workflows;
+      const large = `"${"x".repeat(999_000)}"`;
+      replica.turn(held, "hold", taking);
+      for (let at = 1; at <= count; at++) {
+        replica.apply(operation("workflow.ask", request(`q${at}`)));
+        replica.turn(held, "hold", { used: `[${at}]`, replies: `answered q${at} ${large}` });
+      }
+      drain(replica, limits.answerKeepMinMs - 1_000);
+      assert.equal(answer(replica, "q1").state, "answered");
+      drain(replica, 3_000);
+      assert.ok(questions.dataBytes <= mib * 2 ** 20);
+      assert.ok(questions.dataBytes > (mib - 1) * 2 ** 20);
+      assert.throws(() => answer(replica, "q1"), { code: "REQUESTDONE" });
+      assert.deepEqual(
+        [answer(replica).output, answer(replica, `q${count}`).state],
+        ["7", "answered"],
+      );
+      drain(replica, limits.onceWindowMs);
+      assert.deepEqual([questions.count, questions.dataBytes], [0, 0]);
+    });
 
   test("questions share the limits of signals, and malformed replies are refused", () => {
     const { replica, held } = asked();

@@ -10,6 +10,7 @@ import { limits } from "../../../base/limits.ts";
 import type { QueueActivity } from "../../../protocol/overview.ts";
 import type { Percentiles } from "../../../protocol/results/queue-results.ts";
 import type { Moment } from "../../machine.ts";
+import type { MachineContext } from "../../notices.ts";
 import type { QueueState } from "../queue.ts";
 import { waiting } from "../rows/delivery-row.ts";
 import { type Counter, type Timing, timings } from "./counters.ts";
@@ -43,6 +44,7 @@ export interface Period extends Record<"added" | "done" | "failed", number> {
 
 export class ActivityRing {
   readonly #moment: Moment;
+  readonly #context: Pick<MachineContext, "shareOf">;
   #cells = new Uint32Array(16 * width);
   /** Rows are numbered as they are added. The ring holds those from `#first` to before `#next`. */
   #first = 0;
@@ -55,8 +57,9 @@ export class ActivityRing {
   /** The durations of the current interval, by row. Their percentiles are stored when it ends. */
   readonly #samples = new Map<number, readonly [DurationSample, DurationSample]>();
 
-  constructor(moment: Moment) {
+  constructor(moment: Moment, context: Pick<MachineContext, "shareOf">) {
     this.#moment = moment;
+    this.#context = context;
   }
 
   get bytes(): number {
@@ -177,7 +180,8 @@ export class ActivityRing {
     const capacity = this.#cells.length / width;
     if (this.#next - this.#first === capacity) {
       const oldest = this.#get(this.#first, columns.interval);
-      if (oldest >= interval - keptCount && capacity < limits.queueActivityMaxRows) this.#grow();
+      const maxRows = this.#context.shareOf(limits.queueActivityMaxRows);
+      if (oldest >= interval - keptCount && capacity < maxRows) this.#grow();
       else {
         this.#knownFrom = Math.max(this.#knownFrom, oldest + 1);
         this.#samples.delete(this.#first);

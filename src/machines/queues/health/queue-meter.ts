@@ -6,7 +6,7 @@ import { limits } from "../../../base/limits.ts";
 import type { HeapMeter } from "../../../state/heap-meter.ts";
 import type { Moment } from "../../machine.ts";
 import type { QueueState } from "../queue.ts";
-import { ActivityRing } from "./activity-ring.ts";
+import type { ActivityRing } from "./activity-ring.ts";
 import { type Counter, type Timing, counters, timings } from "./counters.ts";
 import { Outcomes, outcomesBytes } from "./outcomes.ts";
 import { ReadyTimes, readyTimesBytes } from "./ready-times.ts";
@@ -26,10 +26,10 @@ export class QueueMeter {
   #loadedAtMs = 0;
   #deferred: (() => void)[] | undefined;
 
-  constructor(moment: Moment, heap: HeapMeter) {
+  constructor(moment: Moment, heap: HeapMeter, activity: ActivityRing) {
     this.#moment = moment;
     this.#heap = heap;
-    this.activity = new ActivityRing(moment);
+    this.activity = activity;
   }
 
   loaded(): void {

@@ -52,7 +52,7 @@ export function insertQueue(
   name: string,
   rules: QueueRules,
 ): QueueState | undefined {
-  if (tables.totals.queues >= limits.queuesMaxCount) return undefined;
+  if (tables.totals.queues >= tables.context.shareOf(limits.queuesMaxCount)) return undefined;
   tables.queues.put({
     name: Buffer.from(name, "latin1"),
     number: tables.queues.takeNumber(),
@@ -73,7 +73,7 @@ export function queueFor(
   if (queue !== undefined) return queue;
   const name = nameText(place);
   if (name !== defaultName) return noQueue(name);
-  return insertQueue(tables, moment, name, defaultRules) ?? tooManyQueues(name);
+  return insertQueue(tables, moment, name, defaultRules) ?? tooManyQueues(tables, name);
 }
 
 /** Body: name, u8 1 if the queue may exist already, `rulesLayout`. */
@@ -90,7 +90,9 @@ export function createQueue(
   if (keepsDeadLetters(rules))
     return storedRefusal("keptDeadLetters", name, must(rules.deadLetter));
   if (known === undefined)
-    return insertQueue(tables, moment, name, rules) === undefined ? tooManyQueues(name) : changed;
+    return insertQueue(tables, moment, name, rules) === undefined
+      ? tooManyQueues(tables, name)
+      : changed;
   if (!ifAbsent) return errorOutcome("QUEUEEXISTS", `there is a queue "${name}" already`);
   // The previous release of a program must still start after the next one has added priorities.
   const fits = supports(tables.context.level(), "gainedPriorities")
@@ -186,9 +188,9 @@ function typeText(rules: QueueRules): string {
   return `${implementation}, ${order} first${range}`;
 }
 
-function tooManyQueues(name: string): ErrorOutcome {
+function tooManyQueues({ context }: QueueTables, name: string): ErrorOutcome {
   return errorOutcome(
     "TOOMANY",
-    `queue "${name}" is not made: the partition has ${limits.queuesMaxCount} queues, the limit`,
+    `queue "${name}" is not made: the partition has ${context.shareOf(limits.queuesMaxCount)} queues, the limit`,
   );
 }

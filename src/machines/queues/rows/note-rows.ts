@@ -44,7 +44,7 @@ export class NoteRows {
   constructor(state: State, context: MachineContext) {
     this.#rows = new NumberedRows(state, tableId);
     this.#context = context;
-    this.failures = new FailureRows(state, failureTableIds, context.pressure);
+    this.failures = new FailureRows(state, failureTableIds, context);
   }
 
   of(number: number): TaskNotes | undefined {

@@ -107,9 +107,10 @@ export class RunQuestions {
   handleDue(moment: Moment): number {
     const { questions } = this.#tables;
     const row = questions.firstDue();
+    const keepBytes = this.#tables.sessions.context.shareOf(limits.answersKeepBytes);
     if (row.state === "pending") return this.#timeOut(row, moment);
     if (row.untilMs <= moment.timestamp) questions.remove(row);
-    else if (questions.dataBytes > limits.answersKeepBytes || isFull(this.#tables))
+    else if (questions.dataBytes > keepBytes || isFull(this.#tables))
       this.#keep({ ...row, data: "", isDropped: true }, moment);
     else this.#keep(row, moment);
     return 1 + Math.floor(row.data.length / limits.requestAnswerMaxBytes);

@@ -1,0 +1,163 @@
+/** The limits that partitions share: one partition reaches what four do. */
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import { withLimits } from "../../simulator/cluster/small-limits.ts";
+import { must } from "../../src/base/assert.ts";
+import { limits } from "../../src/base/limits.ts";
+import { detached } from "../../src/machines/owner.ts";
+import type { MachineStack } from "../../src/machines/stack.ts";
+import type { RequestOf, Verb } from "../../src/protocol/verbs/requests.ts";
+import { Machines } from "../cluster/machines.ts";
+import { upTo } from "../support/numbered.ts";
+import { byRound } from "../support/round.ts";
+import { RequestsWorld, codeOf } from "./requests/requests-world.ts";
+
+const mib = 2 ** 20;
+const minuteMs = 60_000;
+const payload = Buffer.from("x");
+const queues = upTo(64).map((number) => `q${number}`);
+const queueOf = (number: number): string => must(queues[number % queues.length]);
+const scheduleOf = (number: number) => ({
+  schedule: `s${number}`,
+  queue: queueOf(number),
+  payload,
+});
+
+/** Writes in rounds until all writes of one get `code`. Returns how many were accepted. */
+async function countUntil(code: string, write: (number: number) => Promise<unknown>) {
+  for (let first = 0, count = 0; first < 500_000; first += 200) {
+    const codes = await Promise.all(upTo(200).map((at) => codeOf(write(first + at))));
+    const refusals = codes.filter((each) => each !== "done");
+    for (const refusal of refusals) assert.equal(refusal, code);
+    if (refusals.length === codes.length) return count;
+    count += codes.length - refusals.length;
+  }
+  return assert.fail("nothing was refused");
+}
+
+const counted = byRound({
+  short: { queuesMaxCount: 400, schedulesMaxCount: 400 },
+  long: { queuesMaxCount: limits.queuesMaxCount, schedulesMaxCount: limits.schedulesMaxCount },
+});
+
+suite("the limits of one partition", () => {
+  for (const partitions of [1, 4]) {
+    test(`a database accepts the most queues with ${partitions} partitions`, () =>
+      withLimits(counted, async () => {
+        await using world = await RequestsWorld.open({ partitions });
+        const create = (number: number) => world.call("queue.create", { queue: `q${number}` });
+        assert.equal(await countUntil("TOOMANY", create), counted.queuesMaxCount);
+        const message = `has ${counted.queuesMaxCount / partitions} queues, which is the limit`;
+        await assert.rejects(create(-1), { message: new RegExp(message) });
+      }));
+
+    test(`a database accepts the most schedules with ${partitions} partitions`, () =>
+      withLimits(counted, async () => {
+        await using world = await RequestsWorld.open({ partitions });
+        for (const queue of queues) await world.call("queue.create", { queue });
+        const create = (number: number) =>
+          world.call("schedule.create", { ...scheduleOf(number), everyMs: minuteMs });
+        assert.equal(await countUntil("TOOMANY", create), counted.schedulesMaxCount);
+      }));
+  }
+
+  test("partitions share the default of keepBytes, and each has at least a quarter", async () => {
+    const shares = [];
+    for (const partitions of [1, 2, 4, 8]) {
+      await using world = await RequestsWorld.open({ partitions, values: { minBytes: 512 } });
+      await world.call("workflow.define", { workflow: "w" });
+      const { workflows } = await world.call("workflow.definitions", {});
+      shares.push(must(workflows[0]).keepBytes / mib);
+    }
+    assert.deepEqual(shares, [1_024, 512, 256, 256]);
+  });
+
+  test("a full node with one partition holds as many tasks as with four, and every queue drains", async () => {
+    const counts = [];
+    for (const partitions of [4, 1]) {
+      const memory = { maxBytes: 8 * mib, machineBytes: 2 ** 40 };
+      await using world = await RequestsWorld.open({ partitions, memory });
+      for (const queue of [...queues, "quiet"]) await world.call("queue.create", { queue });
+      await world.call("queue.push", { queue: "quiet", payload });
+      const push = (number: number) =>
+        world.call("queue.push", { queue: queueOf(number), payload: Buffer.alloc(400) });
+      counts.push(await countUntil("MEMORYFULL", push));
+      for (const queue of ["quiet", ...queues]) {
+        const { tasks } = await world.call("queue.pop", { queue, count: 1_024 });
+        const leases = tasks.map(({ task, lease }) => ({ task, lease }));
+        await world.call("queue.ack", { queue, leases });
+        assert.equal((await world.call("queue.count", { queue })).waiting, 0);
+      }
+      await push(0);
+    }
+    assert.ok(must(counts[1]) >= 0.99 * must(counts[0]), counts.join());
+  });
+});
+
+/** Work that becomes due at one moment. */
+interface Backlog {
+  readonly dueInMs: number;
+  add(call: Call, number: number, dueAtMs: number): Promise<unknown>;
+  leftIn(stack: MachineStack): number;
+}
+
+type Call = <V extends Verb>(verb: V, request: RequestOf<V>, id?: string) => Promise<unknown>;
+
+const backlogs: Record<string, Backlog> = {
+  "expired records": {
+    dueInMs: minuteMs,
+    add: (call, number) =>
+      call("record.set", { key: `k${number}`, value: payload, expiryMs: minuteMs }),
+    leftIn: ({ records }) => records.count,
+  },
+  "tasks that wait for a time": {
+    dueInMs: minuteMs,
+    add: (call, number, atMs) => call("queue.push", { queue: queueOf(number), payload, atMs }),
+    leftIn: ({ queues: { totals } }) => totals.delayed,
+  },
+  "old request ids": {
+    dueInMs: 700_000,
+    add: (call, number) => call("record.delete", { key: `k${number}` }, `id-${number}`),
+    leftIn: ({ once }) => once.count,
+  },
+  schedules: {
+    dueInMs: minuteMs,
+    add: (call, number) => call("schedule.create", { ...scheduleOf(number), everyMs: minuteMs }),
+    leftIn: ({ schedules, queues: { totals } }) => schedules.table.count - totals.waiting,
+  },
+};
+
+/** Counts the slow syncs from the first handled item to the last. */
+async function syncsFor(backlog: Backlog, partitions: number): Promise<number> {
+  const world = new Machines();
+  const machine = await world.machine("a").start({ partitions, walSegmentBytes: 16 * mib });
+  const { node } = machine;
+  const call: Call = (verb, request, requestId) =>
+    node.requests.call(verb, request, { owner: detached, requestId });
+  const left = () => node.partitions.reduce((sum, { stack }) => sum + backlog.leftIn(stack), 0);
+  const count = 2_000;
+  const dueAtMs = machine.clock.wallMs() + backlog.dueInMs;
+  await world.time.drive(Promise.all(queues.map((queue) => call("queue.create", { queue }))));
+  await world.time.drive(Promise.all(upTo(count).map((at) => backlog.add(call, at, dueAtMs))));
+  await world.pass(backlog.dueInMs - 1_000);
+  assert.equal(left(), count);
+  machine.syncMs = 100;
+  await world.within(60_000, () => left() < count);
+  const before = node.wal.syncsCount;
+  await world.within(60_000, () => left() === 0);
+  const syncs = node.wal.syncsCount - before;
+  machine.kill();
+  return syncs;
+}
+
+suite("the pace of one partition", () => {
+  for (const [name, backlog] of Object.entries(backlogs))
+    test(`a backlog of ${name} needs no more syncs than with four partitions`, async (t) => {
+      const syncs = (partitions: number) =>
+        withLimits({ dueMaxRows: 32 }, () => syncsFor(backlog, partitions));
+      const [one, four] = [await syncs(1), await syncs(4)];
+      t.diagnostic(`${one} syncs with one partition, ${four} with four`);
+      // The first slice is proposed alone.
+      assert.ok(one <= four + 1);
+    });
+});
