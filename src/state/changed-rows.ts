@@ -6,9 +6,11 @@
 export class ChangedRows {
   /**
    * Holes form a free list within the array: each holds -(position of the next hole + 1), or 0 at
-   * the end. A separate array of holes would have to be copied as it grows.
+   * the end. A separate array of holes would have to be copied as it grows. A plain array
+   * ends at 2^27 elements, and a table can have more rows.
    */
-  #addresses: number[] = [];
+  #addresses = new Float64Array(0);
+  #length = 0;
   /** The position of the newest hole + 1, or 0 if there is none. */
   #hole = 0;
   #count = 0;
@@ -27,11 +29,11 @@ export class ChangedRows {
   /** Adds a row and returns its position in the list. */
   add(address: number): number {
     this.#count++;
-    let place = this.#addresses.length;
+    let place = this.#length;
     if (this.#hole > 0) {
       place = this.#hole - 1;
-      this.#hole = 0 - (this.#addresses[place] as number);
-    }
+      this.#hole = (0 - (this.#addresses[place] as number)) | 0;
+    } else if (this.#length++ === this.#addresses.length) this.#grow();
     this.#addresses[place] = address;
     return place;
   }
@@ -47,11 +49,18 @@ export class ChangedRows {
   }
 
   /** Returns the list and starts a new one. Only its positive values are addresses. */
-  take(): readonly number[] {
-    const taken = this.#addresses;
-    this.#addresses = [];
+  take(): Float64Array {
+    const taken = this.#addresses.subarray(0, this.#length);
+    this.#addresses = new Float64Array(0);
+    this.#length = 0;
     this.#hole = 0;
     this.#count = 0;
     return taken;
+  }
+
+  #grow(): void {
+    const before = this.#addresses;
+    this.#addresses = new Float64Array(Math.ceil(1.5 * before.length) + 8);
+    this.#addresses.set(before);
   }
 }

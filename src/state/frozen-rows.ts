@@ -16,7 +16,7 @@ import { TimeSlice } from "./time-slice.ts";
 
 interface FrozenPart {
   readonly table: Table;
-  readonly addresses: readonly number[];
+  readonly addresses: Float64Array;
 }
 
 const bucketCount = 256;
@@ -77,7 +77,7 @@ export class FrozenRows implements RowSource {
     this.orderHash = orderHash(buffer, this.keyStart, this.keyBytes);
   }
 
-  async #sortPart(addresses: readonly number[], slice: TimeSlice): Promise<Uint32Array> {
+  async #sortPart(addresses: Float64Array, slice: TimeSlice): Promise<Uint32Array> {
     const hashes = new Uint32Array(addresses.length);
     const ends = new Uint32Array(bucketCount + 1);
     let rows = 0;
@@ -117,7 +117,7 @@ export class FrozenRows implements RowSource {
   #sortBucket(
     places: Uint32Array,
     hashes: Uint32Array,
-    addresses: readonly number[],
+    addresses: Float64Array,
     sorted: Uint32Array,
     from: number,
   ): void {

@@ -53,7 +53,7 @@ export class Table {
   #unchangedBytes = 0;
   readonly #changed = new ChangedRows();
   /** The rows of the checkpoint in progress. If one is replaced, freeing it is deferred. */
-  #frozen: readonly number[] | undefined;
+  #frozen: Float64Array | undefined;
   #freeLater: number[] = [];
 
   constructor(options: {
@@ -304,7 +304,7 @@ export class Table {
   }
 
   /** Hands the changed rows to a checkpoint and starts a new list. {@link thaw} must follow. */
-  freeze(): readonly number[] {
+  freeze(): Float64Array {
     assert(this.#frozen === undefined, "the table is already frozen");
     this.rewrittenBytes = 0;
     this.#unchangedBytes = this.liveBytes;

@@ -59,7 +59,7 @@ export class TableWorld {
   #mirror = new Map<string, Buffer>();
   #before: Entries | undefined;
   #frozenKeys: readonly string[] = [];
-  #frozenList: readonly number[] = [];
+  #frozenList: Float64Array = new Float64Array(0);
   #thawed = 0;
 
   constructor(world: World, id: number) {
@@ -113,7 +113,7 @@ export class TableWorld {
     return table.touch(fromHash, count);
   }
 
-  freeze(): readonly number[] {
+  freeze(): Float64Array {
     const { table } = this;
     this.#frozenList = table.freeze();
     this.#thawed = 0;

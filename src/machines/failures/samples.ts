@@ -9,7 +9,8 @@
  */
 import { must } from "../../base/assert.ts";
 import { checksum } from "../../base/checksum.ts";
-import { CountedMap, mapEntryBytes } from "../../state/heap-meter.ts";
+import { mapEntryBytes } from "../../state/heap-meter.ts";
+import { LargeMap } from "../../state/large-map.ts";
 import type { State } from "../../state/state.ts";
 import { NumberedRows } from "../numbered-rows.ts";
 
@@ -31,13 +32,13 @@ export function sampleIdOf(words: Words): number {
 export class Samples {
   readonly rows: NumberedRows;
   /** How many rows refer to each sample. */
-  readonly #uses: Map<number, number>;
+  readonly #uses: LargeMap<number, number>;
   /** Includes every sample without a use. */
   readonly #maybeUnused = new Set<number>();
   readonly #cached = new Map<number, Words>();
 
   constructor(state: State, tableId: number) {
-    this.#uses = new CountedMap(state.heap);
+    this.#uses = new LargeMap(state.heap);
     this.rows = new NumberedRows(state, tableId, (id) => {
       this.#cached.delete(id);
       this.#maybeUnused.add(id);

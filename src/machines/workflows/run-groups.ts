@@ -5,7 +5,8 @@
 import { must } from "../../base/assert.ts";
 import { tagOfRun } from "../../protocol/workflow-names.ts";
 import { isOpenRun } from "../../protocol/verbs/workflow-fields.ts";
-import { CountedMap, type HeapMeter } from "../../state/heap-meter.ts";
+import type { HeapMeter } from "../../state/heap-meter.ts";
+import { LargeMap } from "../../state/large-map.ts";
 import { SortedRows } from "../sorted-rows.ts";
 import { type RunRow, groupPlaces } from "./run-row.ts";
 
@@ -15,13 +16,13 @@ const groupBytes = 56;
 
 export class RunGroups {
   /** Each group owns a range of numbers from `base` on, one for each place. */
-  readonly #groups: Map<string, { readonly base: number; count: number }>;
+  readonly #groups: LargeMap<string, { readonly base: number; count: number }>;
   /** Rows of (base + place, run number). */
   readonly #order: SortedRows;
   #lastBase = 0;
 
   constructor(heap: HeapMeter) {
-    this.#groups = new CountedMap(heap, groupBytes);
+    this.#groups = new LargeMap(heap, { valueBytes: groupBytes });
     this.#order = new SortedRows(2, heap);
   }
 

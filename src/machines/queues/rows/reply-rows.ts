@@ -10,7 +10,7 @@ import { isUtf8 } from "node:buffer";
 import { must } from "../../../base/assert.ts";
 import type { Steps } from "../../../base/time/steps.ts";
 import { type TaskReply, idempotencyKeyOfPush } from "../../../protocol/workflow-history.ts";
-import { CountedMap } from "../../../state/heap-meter.ts";
+import { LargeMap } from "../../../state/large-map.ts";
 import type { State } from "../../../state/state.ts";
 import type { Table } from "../../../state/table.ts";
 import type { MessageMachine } from "../../messages.ts";
@@ -33,10 +33,10 @@ export class ReplyRows {
   readonly stopDeadlines: SortedRows;
   readonly #table: Table;
   readonly #messages: MessageMachine;
-  readonly #byTask: Map<number, number>;
+  readonly #byTask: LargeMap<number, number>;
 
   constructor(state: State, messages: MessageMachine) {
-    this.#byTask = new CountedMap(state.heap);
+    this.#byTask = new LargeMap(state.heap);
     this.stopDeadlines = new SortedRows(2, state.heap);
     this.#messages = messages;
     this.#table = state.addTable(tableId);
