@@ -1103,8 +1103,8 @@ export const limits = {
    */
   memoryHostMaxRatio: 0.8,
   /**
-   * A [partition](../operations/memory.md#a-full-partition) rejects new data when it uses this much
-   * memory. It can never exceed 32 GiB.
+   * A [partition](../operations/memory.md#a-full-partition) rejects new data when its rows use this
+   * much memory. A database has one partition by default.
    */
   partitionRowsMaxBytes: 30_064_771_072,
 

@@ -376,7 +376,7 @@ export class MemoryLimit {
     const growing =
       cause.partition === undefined
         ? raising
-        : "restore a backup into more partitions if the data has several queues or tags";
+        : "restore a backup into more partitions (truba restore --partitions), which helps unless the data is in one queue or has one {tag}";
     const remedy = `consume or delete data, or ${growing}; reads, pops and deletions still work`;
     const text = `${this.#describe(cause, true)}; ${remedy}`;
     return {

@@ -137,6 +137,26 @@ suite("a node whose memory is full", () => {
     });
   });
 
+  test("a database whose only partition is full names the way to more, and drains after a restart", async () => {
+    await withLimits({ partitionRowsMaxBytes: 8 * mib }, async () => {
+      await using world = await RequestsWorld.open({ partitions: 1 });
+      await world.call("queue.create", { queue });
+      const pushed = await fill(() => push(world));
+      await world.die();
+      await world.start();
+      const message = /^partition 0 is full: .*truba restore --partitions/;
+      const set = () => world.call("record.set", { key: "k", value: payload });
+      await assert.rejects(set(), { code: "MEMORYFULL", message });
+      assert.equal((await world.call("queue.count", { queue })).waiting, pushed);
+      const { tasks } = await world.call("queue.pop", { queue, count: 40 });
+      const leases = tasks.map(({ task, lease }) => ({ task, lease }));
+      await world.call("queue.ack", { queue, leases });
+      await world.node.checkpoint();
+      world.node.memory.tick();
+      await set();
+    });
+  });
+
   test("a node with full memory rejects new data, stays ready, and resumes when tasks are done", async () => {
     await using world = await open();
     const pushed = await fill(() => push(world));

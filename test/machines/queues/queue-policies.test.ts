@@ -261,7 +261,7 @@ suite("queue operations that are rejected when applied", () => {
     assert.deepEqual(world.stats("q"), after);
   });
 
-  test("rejects a queue beyond the partition's limit with TOOMANY", () => {
+  test("rejects a queue beyond the limit of levels 1 to 5 with TOOMANY", () => {
     const world = new QueueWorld(new Slab());
     const steps = Array.from({ length: 65_535 }, (_, i) => ({
       verb: "queue.create" as const,
