@@ -117,7 +117,7 @@ export class TableWorld {
     const { table } = this;
     this.#frozenList = table.freeze();
     this.#thawed = 0;
-    this.#frozenKeys = this.#frozenList.map((address) =>
+    this.#frozenKeys = Array.from(this.#frozenList, (address) =>
       address <= 0 ? "" : nameOf(this.#keyAt(address)),
     );
     for (const [name, entry] of this.#entries)

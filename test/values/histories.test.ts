@@ -96,7 +96,7 @@ suite("finished runs on disk", () => {
       workflows.map(({ keepBytes }) => keepBytes / 2 ** 20),
     );
     assert.deepEqual(mebibytes, [
-      [256, 4],
+      [1_024, 4],
       [4, 4],
     ]);
   });
