@@ -41,8 +41,11 @@ const counted = byRound({
 });
 
 suite("the limits of one partition", () => {
-  for (const partitions of [1, 4]) {
-    test(`a database accepts the most queues with ${partitions} partitions`, () =>
+  for (const [partitions, title] of [
+    [1, "one partition accepts"],
+    [4, "four partitions share"],
+  ] as const) {
+    test(`${title} the whole limit of queues`, () =>
       withLimits(counted, async () => {
         await using world = await RequestsWorld.open({ partitions });
         const create = (number: number) => world.call("queue.create", { queue: `q${number}` });
@@ -51,7 +54,7 @@ suite("the limits of one partition", () => {
         await assert.rejects(create(-1), { message: new RegExp(message) });
       }));
 
-    test(`a database accepts the most schedules with ${partitions} partitions`, () =>
+    test(`${title} the whole limit of schedules`, () =>
       withLimits(counted, async () => {
         await using world = await RequestsWorld.open({ partitions });
         for (const queue of queues) await world.call("queue.create", { queue });
@@ -153,9 +156,8 @@ async function syncsFor(backlog: Backlog, partitions: number): Promise<number> {
 suite("the pace of one partition", () => {
   for (const [name, backlog] of Object.entries(backlogs))
     test(`a backlog of ${name} needs no more syncs than with four partitions`, async (t) => {
-      const syncs = (partitions: number) =>
-        withLimits({ dueMaxRows: 32 }, () => syncsFor(backlog, partitions));
-      const [one, four] = [await syncs(1), await syncs(4)];
+      const one = await withLimits({ dueMaxRows: 32 }, () => syncsFor(backlog, 1));
+      const four = await withLimits({ dueMaxRows: 32 }, () => syncsFor(backlog, 4));
       t.diagnostic(`${one} syncs with one partition, ${four} with four`);
       // The first slice is proposed alone.
       assert.ok(one <= four + 1);
