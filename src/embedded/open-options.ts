@@ -94,7 +94,10 @@ export interface OpenOptions extends TrubaOptions {
   readonly deadAfter?: Duration | undefined;
   /** Enables documents with a PostgreSQL log. They are stored in this instance's directory. */
   readonly documents?: { readonly keep: "disk" } | undefined;
-  /** The number of partitions, 1 to 1,024. It cannot change for an existing database. Default 4. */
+  /**
+   * The number of partitions, 1 to 1,024. Default: 1 for a new database. An existing database keeps
+   * its number, and rejects another with BADCONFIG.
+   */
   readonly partitions?: number | undefined;
   /** The size of a log segment in bytes, from 16 MiB to 1 GiB. Default 16 MiB. */
   readonly segmentBytes?: number | undefined;

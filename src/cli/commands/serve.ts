@@ -115,7 +115,7 @@ export async function runServe({ flags, unplaced, version }: ServeArguments): Pr
     });
     const node = await Node.open(environment, {
       dataDirectory: values.data,
-      partitions: chosen("partitions"),
+      partitions: values.partitions,
       replicationFactor: chosen("replicationFactor"),
       placement: values.placement,
       clusterName: chosen("clusterName"),

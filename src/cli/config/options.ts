@@ -236,8 +236,7 @@ const table = {
   partitions: {
     ...wholeNumberKind({ min: 1, max: limits.partitionsMaxCount }),
     argument: "N",
-    default: "4",
-    help: "number of partitions of a new cluster; only a restore can increase it later",
+    help: "number of partitions of a new cluster; defaults to 1, or to 16 with --placement spread; only a restore can increase it later",
   },
   clusterName: {
     ...humanName(),

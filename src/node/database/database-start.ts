@@ -8,6 +8,7 @@ import type { LogDatabase, DatabaseCluster } from "../../log/database/log-databa
 import {
   type BootstrapOptions,
   type StoredIdentity,
+  firstPartitionsCount,
   identityDefaults,
   isConfirmed,
   readOrMakeIdentity,
@@ -63,7 +64,7 @@ export async function openDatabase(
   const founded = {
     clusterId: randomHex(environment.random, 16),
     clusterName: options.clusterName ?? identityDefaults.clusterName,
-    partitions: options.partitions ?? identityDefaults.partitions,
+    partitions: firstPartitionsCount(options),
     level: options.maxLevel,
   };
   const {

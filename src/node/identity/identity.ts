@@ -108,7 +108,16 @@ export interface BootstrapOptions {
   readonly maxLevel?: number | undefined;
 }
 
-export const identityDefaults = { clusterName: "Truba", partitions: 4 } as const;
+export const identityDefaults = { clusterName: "Truba" } as const;
+
+/**
+ * The number of partitions of a new database. With one, any names can change together. A spread
+ * cluster needs several for each node, and cannot gain any while it runs: 16 partitions with three
+ * replicas give four replicas to each of twelve nodes.
+ */
+export function firstPartitionsCount({ partitions, placement }: BootstrapOptions): number {
+  return partitions ?? (placement === "spread" ? 16 : 1);
+}
 
 /**
  * Reads or creates the directory's identity. The caller must then call {@link confirmIdentity}.
@@ -132,7 +141,7 @@ export async function readOrMakeIdentity(
     clusterName: options.clusterName ?? identityDefaults.clusterName,
     nodeId: begun?.nodeId ?? randomSafeInteger(random),
     name: options.name ?? begun?.name ?? randomName(random),
-    partitions: options.partitions ?? identityDefaults.partitions,
+    partitions: firstPartitionsCount(options),
     ...firstReplicationFactor(options.replicationFactor),
     ...acceptPlacement({}, { chosen: undefined, option: options.placement }),
     ...(joined ?? { createdAtLevel: level }),
