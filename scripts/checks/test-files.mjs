@@ -85,7 +85,7 @@ export const postgresFiles = filesOf(`
   client/queues/workers client/records client/refusals client/schedules client/sessions/lifecycle
   client/sessions/session-signals client/sessions/session-turns client/sessions/sessions
   client/workflows/schedules client/workflows/ways delivery/attempts client/queues/gained-priorities
-  client/queues/tenants
+  client/queues/tenants client/one-partition
 `);
 
 /** The quick tier's process suites: one or two cheap ones for each surface and engine. */

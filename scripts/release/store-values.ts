@@ -15,6 +15,7 @@ import { must } from "../../src/base/assert.ts";
 import { checksum } from "../../src/base/checksum.ts";
 import { recordKinds } from "../../src/node/backup/backup-format.ts";
 import { encodePage } from "../../src/node/backup/inbox-pages.ts";
+import { maxLevel } from "../../src/base/feature-level.ts";
 import { inboxPushOf } from "../../src/node/database/inbox-row.ts";
 import type { AnyRequest } from "../../src/protocol/verbs/requests.ts";
 import { encodeBlock } from "../../src/values/value-block.ts";
@@ -57,7 +58,10 @@ function withInbox(backup: Buffer): Buffer {
     { verb: "workflow.start", request: { ...start, ...timed } },
   ];
   const rows = requests.map((asked, n) =>
-    inboxPushOf(asked, `0190a0a0-0000-7000-8000-00000000000${n}`),
+    inboxPushOf(asked, `0190a0a0-0000-7000-8000-00000000000${n}`, {
+      partitionsCount: 1,
+      level: maxLevel,
+    }),
   );
   return forged(backup, (all) =>
     all.splice(1, 0, { kind: recordKinds.inbox, body: encodePage(rows) }),

@@ -10,6 +10,7 @@ import { type Random, chance, randomBelow, randomHex } from "../../src/base/rand
 import type { InboxPush } from "../../src/log/database/inbox.ts";
 import { detached } from "../../src/machines/owner.ts";
 import type { Node } from "../../src/node/node.ts";
+import { minLevel } from "../../src/base/feature-level.ts";
 import { inboxPushOf } from "../../src/node/database/inbox-row.ts";
 import type { AnyRequest } from "../../src/protocol/verbs/requests.ts";
 import { drawInterval } from "../cluster/swarm.ts";
@@ -200,7 +201,7 @@ export class InboxWorkload {
         verb: "session.new",
         request: { kind: target.slice(sessionPrefix.length), data: payload, afterMs: 0 },
       };
-    const push = inboxPushOf(asked, id);
+    const push = inboxPushOf(asked, id, { partitionsCount: 1, level: minLevel });
     return hopeless[target] === "BADVALUE" ? { ...push, options: '{"priority":"high"}' } : push;
   }
 

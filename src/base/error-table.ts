@@ -40,7 +40,7 @@ export const errorKinds = {
     status: 400,
     retryable: false,
     meaning:
-      "The keys of an atomic group belong to different partitions. Give them the same {tag}, or create the database with --partitions 1.",
+      "The keys of an atomic group belong to different partitions. Give them the same {tag}, or use a database with one partition, which is the default unless it is spread.",
   },
   EXECABORT: {
     status: 409,

@@ -1,6 +1,6 @@
 /**
- * Warns of an atomic group that has succeeded only because its names happen to share a partition.
- * A test with one user passes in that way, and most other users then get CROSSSLOT.
+ * Warns of an atomic group that has succeeded only because its names happen to share one of several
+ * partitions. A test with one user passes in that way, and most other users then get CROSSSLOT.
  */
 import type { Logger } from "../base/logger.ts";
 import type { Channel } from "../protocol/channel.ts";
@@ -10,7 +10,7 @@ import { keyIn } from "../slots/request-slot.ts";
 import { slotOfName } from "../slots/slots.ts";
 
 export const crossSlotRemedy =
-  "put one tag in braces into all names, as in {shop}mails and {shop}user/7 (a new name is a new queue or record, so drain or copy the old one), or create a new database with partitions: 1 (--partitions 1) if you will not spread it over nodes";
+  "put one tag in braces into all names, as in {shop}mails and {shop}user/7 (a new name is a new queue or record, so drain or copy the old one), or use a new database with one partition, which is the default unless it is spread";
 
 /** This key hashes to the last slot, which is in partition 0 only if there is no other partition. */
 const lastSlotKey = "last-15851";

@@ -67,6 +67,8 @@ export interface RecordedOperation<V extends Verb = Verb, Result = unknown> {
   readonly request: RequestOf<V> | Promise<RequestOf<V>>;
   /** The key that decides its partition, with a label for errors; `undefined` = the group's. */
   readonly key: { readonly text: string; readonly of: string } | undefined;
+  /** A further name whose writes keep their order with this one: the group of a run. */
+  readonly orderedWith?: string | undefined;
   /** Called when the group was applied. Builds the result, which defaults to the response. */
   done?(response: ResponseOf<V>): Result | Promise<Result>;
   /** Called when the group was not applied. `code` is set if this operation was the cause. */
@@ -215,7 +217,7 @@ export class GroupSessions<In, Out = In> {
   }
 
   /**
-   * Opens a session, on the group's partition unless a tag is named.
+   * Opens a session, like `Sessions.new`.
    * @example const opened = group.sessions(checkout).new({ step: "reserved" });
    */
   new(data?: In, options?: Pick<NewSessionOptions, keyof SessionPlace>): Later<Session<In, Out>> {

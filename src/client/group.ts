@@ -55,7 +55,7 @@ export type Synchronous<T> = [T] extends [never]
     ? "the callback of atomic() must not be asynchronous"
     : unknown;
 
-/** The argument of the `db.atomic` callback. Keys must share a partition: use one `{tag}`. */
+/** The argument of the `db.atomic` callback. */
 export class Group {
   static {
     guardMethods(this, "group", { counts: handleCounts });
@@ -291,7 +291,9 @@ export class Group {
 
 /** The targets of operations whose requests are not ready yet. */
 function slotsOf(recorded: readonly RecordedOperation[]): number[] {
-  const keys = recorded.flatMap(({ verb, key }) => (key && isOrdered(verb) ? key.text : []));
+  const keys = recorded.flatMap(({ verb, key, orderedWith }) =>
+    key && isOrdered(verb) ? [key.text, orderedWith ?? key.text] : [],
+  );
   return [...new Set(keys.map(slotOfName))];
 }
 

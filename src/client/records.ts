@@ -76,8 +76,8 @@ export interface RecordValue<Out> extends ReadableValue {
 }
 
 /**
- * A key-value store. A key is 1 to 512 bytes of UTF-8; keys with the same `{tag}` share a
- * partition. Keys that are version 4 UUIDs may be in upper case.
+ * A key-value store. A key is 1 to 512 bytes of UTF-8. Keys that are version 4 UUIDs may be in
+ * upper case.
  */
 export class Records<In, Out = In> {
   static {

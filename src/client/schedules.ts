@@ -72,10 +72,7 @@ export interface ScheduleOptions extends WriteOptions {
   readonly maxLosses?: number | undefined;
   /** Overrides the worker's `backoff` for these tasks. */
   readonly backoff?: BackoffOptions | undefined;
-  /**
-   * The group of the tasks or runs, so that they run one at a time. For runs it must be the
-   * schedule's name, or the `{tag}` in that name.
-   */
+  /** The group of the tasks or runs, so that they run one at a time. */
   readonly group?: string | undefined;
 }
 

@@ -46,8 +46,11 @@ export function targetsOf({ verb, request }: AnyRequest, isNarrow = false): read
   if (key === undefined) return noTargets;
   if (!isNarrow) {
     const slot = slotOfName(key);
-    const to = verb === "queue.move" && request.to !== undefined ? slotOfName(request.to) : slot;
-    return to === slot ? [slot] : [slot, to];
+    // With one partition, a task may move to any queue, and a run's group need not be its tag.
+    const other =
+      verb === "queue.move" ? request.to : verb === "workflow.start" ? request.group : undefined;
+    const otherSlot = typeof other === "string" ? slotOfName(other) : slot;
+    return otherSlot === slot ? [slot] : [slot, otherSlot];
   }
   const targets = partition === "queue" ? [] : [key];
   if ("group" in request) targets.push(`group ${request.group} of ${ownerOf(request)}`);

@@ -147,6 +147,7 @@ export class LocalChannel implements Channel {
       schema: cluster.database?.schema,
       clusterId: identity.clusterId,
       level: this.level,
+      partitions: this.#node.partitions.length,
     };
     return insertIntoInbox(at, insertion);
   }

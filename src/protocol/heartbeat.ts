@@ -36,6 +36,9 @@ export const heartbeat = {
   schema: text(
     "with a log in PostgreSQL: the schema whose inbox accepts pushes with tx",
   ).optional(),
+  partitions: count("with a log in PostgreSQL: the number of partitions", {
+    example: 1,
+  }).optional(),
   placement: count(
     "placement version of a spread cluster; changes whenever replicas or leaders do",
     { example: 7 },

@@ -98,7 +98,7 @@ function table(db: Truba): readonly (readonly [() => Promise<unknown>, ErrorCode
 
 for (const way of ways)
   suite(`rejected calls, ${way}`, () => {
-    const here = suiteWorld(way, { sessions: [steps] });
+    const here = suiteWorld(way, { sessions: [steps], partitions: 4 });
 
     test("each invalid call rejects with its error code and changes nothing", async () => {
       const { db } = here;

@@ -1,6 +1,7 @@
 /** The three transports to a real node: in process, RESP and HTTP. */
 import { after, before } from "node:test";
 import { SystemClock } from "../../src/base/time/system-clock.ts";
+import { present } from "../../src/base/present.ts";
 import { SystemRandom } from "../../src/base/system-random.ts";
 import { connect as connectHttp } from "../../src/client/http/connect-http.ts";
 import { connect } from "../../src/embedded/connect.ts";
@@ -23,13 +24,15 @@ export interface World extends AsyncDisposable {
 
 export interface WorldOptions extends TrubaOptions, GatewayChoice {
   readonly sessions?: readonly SessionDefinition<never, unknown>[];
+  /** Without it, a database in process has the default of `open`, and a `TestNode` has four. */
+  readonly partitions?: number;
 }
 
 /** Opens an empty database on the given transport. */
 export async function world(way: Way, options: WorldOptions = {}): Promise<World> {
-  const { sessions = [], gateway = isGatewayRun, ...rest } = options;
+  const { sessions = [], gateway = isGatewayRun, partitions, ...rest } = options;
   if (way === "in process" && !gateway) {
-    const db = await open({ memory: true, sessions, ...rest });
+    const db = await open({ memory: true, sessions, partitions, ...rest });
     // The timers of an in-memory database do not keep the process alive.
     const alive = setInterval(() => {}, 1_000);
     return {
@@ -41,7 +44,7 @@ export async function world(way: Way, options: WorldOptions = {}): Promise<World
       },
     };
   }
-  const node = await TestNode.start({ sessions, gateway });
+  const node = await TestNode.start({ sessions, gateway, ...present({ partitions }) });
   const clients: Truba[] = [];
   const client = async (): Promise<Truba> => {
     if (way === "in process" && clients[0] !== undefined) return clients[0];

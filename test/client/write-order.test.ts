@@ -23,7 +23,7 @@ const append = (value: number) => [{ op: "add", path: "/-", value }] as const;
 
 for (const way of ways)
   suite(`P11: calls that nobody awaits in between, ${way}`, () => {
-    const here = suiteWorld(way);
+    const here = suiteWorld(way, { partitions: 4 });
 
     test("a delete follows a set, and a patch follows a put", async () => {
       for (const [name, own] of Object.entries({ schema, slowSchema })) {

@@ -151,7 +151,7 @@ interface TaskProps {
 export function TaskActions({ queue, task: { task, state } }: TaskProps) {
   const fields = {
     to: wordField("To queue", {
-      hint: "Leave empty to stay in this queue. Another queue must have the same {tag}.",
+      hint: "Leave empty to stay in this queue.",
     }),
     priority: priorityField("Priority", { hint: "Leave empty to keep the priority." }),
     delayMs: durationField("Delay", { hint: "Counted from now; 0 ends a delay." }),

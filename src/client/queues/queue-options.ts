@@ -153,7 +153,7 @@ export interface MoveOptions extends WriteOptions, TaskChanges {}
 export type TaskChanges = {
   /** Only if the task is in this state now; otherwise NOTASK. */
   readonly state?: "waiting" | "delayed" | "dead";
-  /** Another queue, by its name or definition. With several partitions it needs the same `{tag}`. */
+  /** Another queue, by its name or definition. */
   readonly to?: string | { readonly name: string };
   /** The task's new priority. */
   readonly priority?: Int64 | undefined;

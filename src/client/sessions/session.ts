@@ -87,7 +87,7 @@ export class Session<In, Out = In> implements AsyncDisposable {
     session.#placed = [];
   }
 
-  /** The session's id: a `{tag}` and 16 hexadecimal digits. */
+  /** The session's id. */
   get id(): string {
     return this.#parts.held.session;
   }

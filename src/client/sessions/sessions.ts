@@ -36,7 +36,7 @@ import { unreadable, whenReady, withValue } from "../values.ts";
 
 /** Options of `new`. */
 export interface NewSessionOptions extends WriteOptions {
-  /** Puts the session on the partition of this `{tag}`. 1 to 64 bytes, without braces. */
+  /** A label for `list`, which also selects the partition. 1 to 64 bytes, without braces. */
   readonly tag?: string | undefined;
   /** Keeps the session yours after a disconnect, until its kind's `silence` timeout expires. */
   readonly detached?: boolean | undefined;
@@ -45,10 +45,7 @@ export interface NewSessionOptions extends WriteOptions {
 // P9: programs assign this to `Json`, so its fields cannot be `undefined`.
 /** Options of `new` in an atomic group. */
 export type SessionPlace = {
-  /**
-   * Puts the session on the partition of this `{tag}`, for atomic groups with keys of the same tag.
-   * 1 to 64 bytes, without braces.
-   */
+  /** A label for `list`, which also selects the partition. 1 to 64 bytes, without braces. */
   readonly tag?: string;
   /** Keeps the session yours after a disconnect, until its kind's `silence` timeout expires. */
   readonly detached?: boolean;
@@ -59,7 +56,7 @@ const newNames: NamesOf<NewSessionOptions> = { ...placeNames, ...writeNames };
 
 /** Options of `start`. */
 export interface StartOptions {
-  /** Puts the session on the partition of this `{tag}`. 1 to 64 bytes, without braces. */
+  /** A label for `list`, which also selects the partition. 1 to 64 bytes, without braces. */
   readonly tag?: string | undefined;
   /** The delay before the handler receives the session. Default 0. */
   readonly after?: Duration | undefined;

@@ -344,7 +344,7 @@ export function parsed(text: string | undefined): unknown {
 export interface NewRunOptions {
   /**
    * The run's id, unique in its workflow. The id is free again once the run has ended and `keep`
-   * has passed. Up to 64 bytes, or 200 if it has a `{tag}`. Default: a generated id.
+   * has passed. Up to 64 bytes. Default: a generated id.
    */
   readonly id?: string | undefined;
   /**
@@ -356,10 +356,7 @@ export interface NewRunOptions {
    * the time. Default: none.
    */
   readonly timeout?: Duration | undefined;
-  /**
-   * The runs of a group execute one at a time, in order. If you pass an `id`, its `{tag}` must be
-   * the group's name. A generated id gets that tag. Default: none.
-   */
+  /** The runs of a group execute one at a time, in order. Default: none. */
   readonly group?: string | undefined;
 }
 

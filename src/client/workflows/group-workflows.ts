@@ -29,7 +29,7 @@ export class GroupWorkflows<Types extends WorkflowTypes> {
   }
 
   /**
-   * Starts a run, like `Workflows.start`. A run without an id is placed on the group's partition.
+   * Starts a run, like `Workflows.start`.
    * @example group.workflows(order).start({ sku: "pear" }, { id: "order-8" });
    */
   start(...[input, options]: ValueArguments<Types["input"]["in"], NewRunOptions>): Later<Started> {
@@ -37,7 +37,7 @@ export class GroupWorkflows<Types extends WorkflowTypes> {
     const { id = given.group } = given;
     const request = startRequest(this.#definition, input, given);
     const key = id === undefined ? id : { text: id, of: "run" };
-    return this.#record({ verb: "workflow.start", request, key });
+    return this.#record({ verb: "workflow.start", request, key, orderedWith: given.group });
   }
 
   /**

@@ -1,18 +1,20 @@
 /** Validates combinations of queue settings before they are logged. */
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
-import { slotOfName } from "../../slots/slots.ts";
 import { canonicalInt64 } from "../../protocol/int64.ts";
 import type { QueueSettings } from "../../protocol/results/queue-results.ts";
 import type { Int64, RequestOf } from "../../protocol/verbs/requests.ts";
-import { queueNamePattern } from "../../protocol/text-formats.ts";
 import { type QueueRules, rulesOf } from "./rows/queue-rules.ts";
 
 /** Builds the rules of a create or alter. Throws BADPRIORITYRANGE, NOPRIORITYRANGE or BADVALUE. */
 export function checkedRules(settings: RequestOf<"queue.create">): QueueRules {
   const { implementation = "fifo", order = "lowest" } = settings;
   const range = checkedRange(implementation, settings);
-  checkDeadLetter(settings);
+  if (settings.deadLetter === settings.queue)
+    throw new TrubaError(
+      "BADVALUE",
+      `queue "${settings.queue}" cannot be its own deadLetter queue`,
+    );
   return {
     ...rulesOf(settings),
     implementation,
@@ -53,24 +55,4 @@ function checkedRange(
 
 function badRange(text: string): TrubaError {
   return new TrubaError("BADPRIORITYRANGE", text);
-}
-
-/**
- * Dead tasks move in one operation, so both queues must share a partition. A single partition is not
- * enough: a restore into more partitions would separate queues of different slots.
- */
-function checkDeadLetter({ queue, deadLetter }: RequestOf<"queue.alter">): void {
-  if (typeof deadLetter !== "string") return;
-  if (deadLetter === queue)
-    throw new TrubaError("BADVALUE", `queue "${queue}" cannot be its own deadLetter queue`);
-  if (slotOfName(deadLetter) === slotOfName(queue)) return;
-  const suggestions = [`${queue}.dead`, `{${queue}}.dead`];
-  const good = suggestions.find(
-    (name) => queueNamePattern.test(name) && slotOfName(name) === slotOfName(queue),
-  );
-  const hint = good === undefined ? "" : `; for example, use ${good}`;
-  throw new TrubaError(
-    "BADVALUE",
-    `deadLetter "${deadLetter}" must have the same {tag} as queue "${queue}", so that both are in one partition${hint}`,
-  );
 }

@@ -12,11 +12,13 @@
 import { isUtf8 } from "node:buffer";
 import { asBuffer } from "../../base/bytes.ts";
 import { TrubaError } from "../../base/errors.ts";
+import { maxLevel } from "../../base/feature-level.ts";
 import { present } from "../../base/present.ts";
 import { shown } from "../../base/shown-value.ts";
 import { parseJson, refuseInexact } from "../../patch/json-text.ts";
 import { oneOfText } from "../../protocol/matched-texts.ts";
 import { checkPush, profileIn } from "../../protocol/push-rules.ts";
+import { checkTag } from "../../protocol/text-formats.ts";
 import { slotOf } from "../../slots/slots.ts";
 import { tagOfKey } from "../../slots/tags.ts";
 import type { AnyRequest, RequestOf, ResponseOf, VerbOf } from "../../protocol/verbs/requests.ts";
@@ -55,6 +57,7 @@ export function scheduleOperation(asked: Extract<AnyRequest, { verb: ScheduleVer
   return {
     code: codes[verb],
     slot: scheduleSlot(name),
+    level: definition !== undefined && ownGroupOf(definition) !== undefined ? maxLevel : undefined,
     encode: (writer) => writer.bytesOf(body, 0, body.length),
   };
 }
@@ -87,6 +90,11 @@ export function scheduleSlot({ schedule, queue }: ScheduleName): number {
   return slotOf(Buffer.from(queue ?? schedule));
 }
 
+/** The group of a schedule's runs, unless that is their tag, which comes from the schedule's name. */
+export function ownGroupOf({ schedule, workflow, group }: Definition): string | undefined {
+  return workflow === undefined || group === tagOfKey(schedule) ? undefined : group;
+}
+
 /** Validates the schedule's target. Throws TrubaError BADVALUE. */
 export function checkedName(request: RequestOf<"schedule.get">): ScheduleName {
   const { schedule, queue = null, kind = null, workflow } = request;
@@ -111,10 +119,7 @@ function definitionOf(name: ScheduleName, request: RequestOf<"schedule.create">)
   checkPush(profile);
   if (name.kind !== null && group !== undefined)
     throwBadValue("group applies only to a schedule that targets a queue or a workflow");
-  if (name.workflow !== undefined && group !== undefined && group !== tagOfKey(name.schedule))
-    throwBadValue(
-      `group is ${shown(group)}; it must be ${shown(tagOfKey(name.schedule))}, the {tag} of the schedule's runs, or else begin the schedule's name with {${group}}`,
-    );
+  if (name.workflow !== undefined && group !== undefined) checkTag("group", group);
   if (placeholder !== null && (placeholder === "" || !payload.includes(placeholder)))
     throwBadValue(`placeholder is ${shown(placeholder)}; it must occur in the payload`);
   if (name.workflow !== undefined && payload.length > 0) checkInput({ payload, placeholder });

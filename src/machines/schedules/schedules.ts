@@ -45,7 +45,7 @@ import {
   unplanned,
 } from "./schedule-row.ts";
 import { ScheduleTable } from "./schedule-table.ts";
-import { stepLayout } from "./schedule-operation.ts";
+import { ownGroupOf, stepLayout } from "./schedule-operation.ts";
 
 interface Targets {
   readonly queues: QueueMachine;
@@ -220,7 +220,8 @@ export class ScheduleMachine implements Machine {
     if (queue === null) {
       const tag = must(tagOfKey(schedule));
       const data = payload.length === 0 ? undefined : payload;
-      if (workflow !== undefined) return this.#startRun({ workflow, tag, group, data }, moment);
+      if (workflow !== undefined)
+        return this.#startRun(definition, { workflow, tag, data }, moment);
       return sessions.start({ kind: must(kind), tag, data }, moment);
     }
     const priority = must(parseInt64(definition.priority));
@@ -237,22 +238,19 @@ export class ScheduleMachine implements Machine {
   }
 
   #startRun(
-    {
-      workflow,
-      tag,
-      group,
-      data,
-    }: { workflow: string; tag: string; group: string | undefined; data: Buffer | undefined },
+    definition: Definition,
+    { workflow, tag, data }: { workflow: string; tag: string; data: Buffer | undefined },
     moment: Moment,
   ): Outcome {
     let start: Start;
     try {
-      start = checkedStart({ workflow, ...present({ input: data?.toString(), group }) }, tag);
+      start = checkedStart({ workflow, ...present({ input: data?.toString() }) }, tag);
     } catch {
       // The parser's message depends on the version of Node, so it must not reach the state.
       return errorOutcome("BADJSON", "the payload with this due time in it is not JSON");
     }
-    const outcome = this.#targets.workflows.start(start, moment);
+    const grouping = { isGrouped: definition.group !== undefined, group: ownGroupOf(definition) };
+    const outcome = this.#targets.workflows.start({ ...start, ...grouping }, moment);
     if (outcome.kind !== "error" || outcome.code !== "NOWORKFLOW") return outcome;
     const text = noWorkflowText(`"${workflow}"`, "send WORKFLOW.DEFINE");
     return errorOutcome("NOWORKFLOW", text);

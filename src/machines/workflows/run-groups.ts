@@ -3,14 +3,13 @@
  * the rows.
  */
 import { must } from "../../base/assert.ts";
-import { tagOfRun } from "../../protocol/workflow-names.ts";
 import { isOpenRun } from "../../protocol/verbs/workflow-fields.ts";
 import type { HeapMeter } from "../../state/heap-meter.ts";
 import { LargeMap } from "../../state/large-map.ts";
 import { SortedRows } from "../sorted-rows.ts";
-import { type RunRow, groupPlaces } from "./run-row.ts";
+import { type RunRow, groupOfRun, groupPlaces } from "./run-row.ts";
 
-type Member = Pick<RunRow, "kind" | "id">;
+type Member = Pick<RunRow, "kind" | "id" | "group">;
 
 const groupBytes = 56;
 
@@ -69,6 +68,6 @@ function rankOf({ state, extension: { groupPlace } }: RunRow): number | undefine
   return isOpenRun(state) ? groupPlaces.indexOf(groupPlace) : undefined;
 }
 
-function keyOf({ kind, id }: Member): string {
-  return `${kind} ${tagOfRun(id)}`;
+function keyOf(member: Member): string {
+  return `${member.kind} ${groupOfRun(member)}`;
 }

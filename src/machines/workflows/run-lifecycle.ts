@@ -215,7 +215,9 @@ export class RunLifecycle {
     const opened = this.#sessionLife.open(opening, moment);
     if (opened.kind === "error") return opened;
     const parent = runs.get(start.parent);
-    const groupPlace = start.isGrouped && groups.first({ kind, id }) !== 0 ? "new" : "current";
+    const { group } = start;
+    const groupPlace =
+      start.isGrouped && groups.first({ kind, id, group }) !== 0 ? "new" : "current";
     const run: RunRow = {
       number: moment.number,
       createdAtMs: moment.timestamp,
@@ -242,6 +244,7 @@ export class RunLifecycle {
       isHandled: false,
       isSpared: false,
       id,
+      group,
       extension: start.isGrouped
         ? { ...noExtension, groupPlace, delayEndsAtMs: dueAtMs }
         : noExtension,

@@ -3,7 +3,6 @@ import { must } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
 import { present, without } from "../../base/present.ts";
 import type { AnyRequest, RequestOf, ResponseOf, VerbOf } from "../../protocol/verbs/requests.ts";
-import { tagOfRun } from "../../protocol/workflow-names.ts";
 import type { RecordedError } from "../../protocol/workflow-history.ts";
 import type { DryRun } from "../../protocol/retry-preview.ts";
 import type { RunInfo, RunState } from "../../protocol/results/workflow-results.ts";
@@ -30,7 +29,7 @@ import { failedCallsOf } from "./retry/retry-check.ts";
 import { checkedEvents } from "./recorded-events.ts";
 import { type RunName, noRun } from "./run-errors.ts";
 import { type FoundRuns, cursorOf, findRuns } from "./run-list.ts";
-import { type RunRow, obstacleOf } from "./run-row.ts";
+import { type RunRow, groupOfRun, obstacleOf } from "./run-row.ts";
 import { type RunTables, findRun, nameOf, sessionOf } from "./run-tables.ts";
 import type { RunTurns } from "./run-turns.ts";
 import { HistoryReads } from "./shown/history-reads.ts";
@@ -215,7 +214,7 @@ export class RunReads {
     const first = this.#holderOfTurn(run);
     if (first?.extension.groupPlace === "exhausted")
       warnings.push(
-        `group "${tagOfRun(run.id)}" waits for its exhausted run "${first.id}"; retry or cancel that run`,
+        `group "${groupOfRun(run)}" waits for its exhausted run "${first.id}"; retry or cancel that run`,
       );
     return warnings.join("; also, ") || undefined;
   }
@@ -267,7 +266,7 @@ export class RunReads {
       ...present({
         runningSteps,
         deadlineAtMs: run.deadlineAtMs || undefined,
-        group: run.extension.groupPlace === "none" ? undefined : tagOfRun(run.id),
+        group: run.extension.groupPlace === "none" ? undefined : groupOfRun(run),
         waitsFor: session && obstacleOf(run),
       }),
     };

@@ -13,14 +13,14 @@
  *                      77  u8  flags (1 cancel requested, 2 final; from feature level 3 on:
  *                              4 has a deadline, 8 timed out, 16 must consume, 32 handled,
  *                              64 has an extension; from level 4 on: 128 spared)
- *                      78      id, [extension], [f64 deadline]
+ *                      78      id, [group, u8 its bytes], [extension], [f64 deadline]
  *     an extension      0  u8  flags (1 has gone back, 2 awaited; from feature level 4 on:
  *                              4 needs rules 3, 8 replaceable, 16 follows a cancel,
  *                              32 follows a timeout, 64 cancelled from outside,
  *                              128 has lost work)
- *                       1  u8  place in its group     18  u32 children awaited before going back
- *                       2  f64 end of its delay       22  u32 place to go back to
- *                      10  f64 key of its events
+ *                       1  u8  place in its group (from level 6 on: + 128 the row has the group)
+ *                       2  f64 end of its delay       18  u32 children awaited before going back
+ *                      10  f64 key of its events      22  u32 place to go back to
  *
  *     key of a name    u32 number of the kind, id
  *     body of a name   f64 number of the run
@@ -50,6 +50,8 @@ const flags = {
   spared: 128,
 } as const;
 const extensionBytes = 26;
+/** In the byte of the place in a group. */
+const hasGroupFlag = 128;
 
 /**
  * A run without a group has `none`. The next three execute in this order. From feature level 5 on,
@@ -137,7 +139,14 @@ export interface RunRow {
   /** The run has failed, and `keepFailed` has passed it over (`failed-runs.ts`). */
   readonly isSpared: boolean;
   readonly id: string;
+  /** The name of its group, unless that is the run's tag. See {@link groupOfRun}. */
+  readonly group?: string | undefined;
   readonly extension: RunExtension;
+}
+
+/** The name of the group of a run that has one. */
+export function groupOfRun({ id, group }: Pick<RunRow, "id" | "group">): string {
+  return group ?? tagOfRun(id);
 }
 
 export function extended(run: RunRow, changes: Partial<RunExtension>): RunRow {
@@ -209,7 +218,9 @@ export class RunRows {
     const body = this.#runs.bodyStart(address);
     const set = view.getUint8(body + 77);
     const outputKey =
-      (set & flags.extension) === 0 ? 0 : view.getFloat64(this.#idEnd(address, set) + 10, true);
+      (set & flags.extension) === 0
+        ? 0
+        : view.getFloat64(this.#extensionAt(address, set) + 10, true);
     if (outputKey === 0) return undefined;
     const state = must(runStates[view.getUint8(body + 76)]);
     return { number, kind: view.getUint32(body + 36, true), state, extension: { outputKey } };
@@ -256,7 +267,8 @@ export class RunRows {
     const table = this.#runs;
     const idEnd = idAt + Buffer.byteLength(run.id);
     const isExtended = run.extension !== noExtension;
-    const deadlineAt = idEnd + (isExtended ? extensionBytes : 0);
+    const extensionAt = run.group === undefined ? idEnd : idEnd + Buffer.byteLength(run.group) + 1;
+    const deadlineAt = extensionAt + (isExtended ? extensionBytes : 0);
     const bytes = deadlineAt + (run.deadlineAtMs === 0 ? 0 : 8);
     const address = table.prepare(this.#keyOf(run.number), 0, keyBytes, bytes);
     const buffer = table.slab.buffer(address);
@@ -287,7 +299,9 @@ export class RunRows {
       (run.isHandled ? flags.handled : 0) |
       (isExtended ? flags.extension : 0);
     buffer.write(run.id, body + idAt, idEnd - idAt);
-    if (isExtended) writeExtension(buffer, body + idEnd, run.extension);
+    if (run.group !== undefined)
+      buffer[body + extensionAt - 1] = buffer.write(run.group, body + idEnd);
+    if (isExtended) writeExtension(buffer, body + extensionAt, run);
     if (run.deadlineAtMs !== 0) buffer.writeDoubleLE(run.deadlineAtMs, body + deadlineAt);
     table.put(address);
   }
@@ -317,11 +331,19 @@ export class RunRows {
       extension:
         (set & flags.extension) === 0
           ? noExtension
-          : readExtension(buffer, this.#idEnd(address, set)),
+          : readExtension(buffer, this.#extensionAt(address, set)),
     };
   }
 
   #idEnd(address: number, set: number): number {
+    const at = this.#extensionAt(address, set);
+    if ((set & flags.extension) === 0) return at;
+    const buffer = this.#runs.slab.buffer(address);
+    return (buffer.readUInt8(at + 1) & hasGroupFlag) === 0 ? at : at - 1 - buffer.readUInt8(at - 1);
+  }
+
+  /** Where the extension is, or would be. */
+  #extensionAt(address: number, set: number): number {
     const end = this.#runs.bodyEnd(address) - ((set & flags.deadline) === 0 ? 0 : 8);
     return (set & flags.extension) === 0 ? end : end - extensionBytes;
   }
@@ -342,6 +364,8 @@ export class RunRows {
       state,
       extension,
     } = this.indexed(address);
+    const idEnd = this.#idEnd(address, set);
+    const extensionAt = this.#extensionAt(address, set);
     return {
       number,
       createdAtMs: buffer.readDoubleLE(body),
@@ -367,7 +391,8 @@ export class RunRows {
       hasTimedOut: (set & flags.timedOut) !== 0,
       mustConsume: (set & flags.mustConsume) !== 0,
       isHandled,
-      id: buffer.toString("utf8", body + idAt, this.#idEnd(address, set)),
+      id: buffer.toString("utf8", body + idAt, idEnd),
+      group: idEnd === extensionAt ? undefined : buffer.toString("utf8", idEnd, extensionAt - 1),
       extension,
     };
   }
@@ -382,7 +407,7 @@ export function slotOfRun(id: string): number {
   return slotOf(Buffer.from(tagOfRun(id)));
 }
 
-function writeExtension(buffer: Buffer, at: number, extension: RunExtension): void {
+function writeExtension(buffer: Buffer, at: number, { extension, group }: RunRow): void {
   buffer[at] =
     (extension.hasGoneBack ? 1 : 0) |
     (extension.isAwaited ? 2 : 0) |
@@ -392,7 +417,8 @@ function writeExtension(buffer: Buffer, at: number, extension: RunExtension): vo
     (extension.followsTimeout ? 32 : 0) |
     (extension.isCancelledFromOutside ? 64 : 0) |
     (extension.hasLostWork ? 128 : 0);
-  buffer[at + 1] = groupPlaces.indexOf(extension.groupPlace);
+  buffer[at + 1] =
+    groupPlaces.indexOf(extension.groupPlace) | (group === undefined ? 0 : hasGroupFlag);
   buffer.writeDoubleLE(extension.delayEndsAtMs, at + 2);
   buffer.writeDoubleLE(extension.outputKey, at + 10);
   buffer.writeUInt32LE(extension.awaitedCount, at + 18);
@@ -401,7 +427,7 @@ function writeExtension(buffer: Buffer, at: number, extension: RunExtension): vo
 
 function readExtension(buffer: Buffer, at: number): RunExtension {
   return {
-    groupPlace: must(groupPlaces[buffer.readUInt8(at + 1)]),
+    groupPlace: must(groupPlaces[buffer.readUInt8(at + 1) & ~hasGroupFlag]),
     delayEndsAtMs: buffer.readDoubleLE(at + 2),
     outputKey: buffer.readDoubleLE(at + 10),
     awaitedCount: buffer.readUInt32LE(at + 18),

@@ -55,8 +55,9 @@ export interface Start {
   readonly delayMs: number;
   /** Counts from the end of the delay. 0 means none. */
   readonly timeoutMs: number;
-  /** Its tag is also its group. */
   readonly isGrouped: boolean;
+  /** The name of its group, unless that is the run's tag. */
+  readonly group?: string | undefined;
 }
 
 /** The body of a `turn` operation. */
@@ -154,6 +155,8 @@ export const startLayout = struct<Start>({
   parent: f64,
   delayMs: when(2, f64, 0),
   timeoutMs: when(2, f64, 0),
+  // It needs feature level 6.
+  group: optional(8, label),
   input: json,
 });
 

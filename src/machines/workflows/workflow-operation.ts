@@ -3,9 +3,8 @@ import { must } from "../../base/assert.ts";
 import { asBuffer } from "../../base/bytes.ts";
 import { checksum } from "../../base/checksum.ts";
 import { TrubaError } from "../../base/errors.ts";
-import { minLevel } from "../../base/feature-level.ts";
+import { maxLevel, minLevel } from "../../base/feature-level.ts";
 import { present } from "../../base/present.ts";
-import { shown } from "../../base/shown-value.ts";
 import { canonicalText } from "../../patch/canonical.ts";
 import { slotOf } from "../../slots/slots.ts";
 import type { AnyRequest, RequestOf, ResponseOf, VerbOf } from "../../protocol/verbs/requests.ts";
@@ -55,7 +54,8 @@ export function workflowOperation(
       const { workflow, version, delayMs } = start;
       const dueRun =
         delayMs > 0 || start.isGrouped ? undefined : { kind: kindOfWorkflow(workflow), version };
-      return { code: operationCodes.workflowStart, slot, dueRun, encode };
+      const level = start.group === undefined ? undefined : maxLevel;
+      return { code: operationCodes.workflowStart, slot, level, dueRun, encode };
     }
     case "workflow.signal":
       return signalOperation(asked.request);
@@ -158,11 +158,6 @@ export function checkedStart(request: RequestOf<"workflow.start">, tag: string):
     throw new TrubaError("BADVALUE", "a child run's id must have the same {tag} as its parent");
   if (group !== undefined && parent !== undefined)
     throw new TrubaError("BADVALUE", "a child run cannot have a group");
-  if (group !== undefined && id !== undefined && tagOfRun(id) !== group)
-    throw new TrubaError(
-      "BADVALUE",
-      `id is ${shown(id)}; it must have the run's group as its {tag}, so begin it with {${group}}`,
-    );
   return {
     workflow,
     id,
@@ -176,6 +171,7 @@ export function checkedStart(request: RequestOf<"workflow.start">, tag: string):
     delayMs,
     timeoutMs,
     isGrouped: group !== undefined,
+    group: id === undefined || tagOfRun(id) === group ? undefined : group,
   };
 }
 

@@ -4,7 +4,7 @@
  */
 import { must } from "../../base/assert.ts";
 import { TrubaError } from "../../base/errors.ts";
-import { minLevel } from "../../base/feature-level.ts";
+import { maxLevel, minLevel } from "../../base/feature-level.ts";
 import type { FileHandle, FileSystem } from "../../base/files/file-system.ts";
 import type { InboxPush } from "../../log/database/inbox.ts";
 import {
@@ -37,6 +37,7 @@ export class RestoredInbox {
   readonly #spool: InboxSpool;
   readonly #byPartition = new Map<number, SpooledPage[]>();
   #refused: FileHandle | undefined;
+  #partitionsCount = 1;
 
   constructor(files: FileSystem, directory: string) {
     this.#files = files;
@@ -47,8 +48,9 @@ export class RestoredInbox {
   /** Spools the rows by partition, given the partition count. Malformed rows go to partition 0. */
   async add(rows: readonly InboxPush[], partitions: number): Promise<void> {
     const byPartition = new Map<number, InboxPush[]>();
+    this.#partitionsCount = partitions;
     for (const row of rows) {
-      const operation = operationOrRefusal(row);
+      const operation = operationOrRefusal(row, partitions);
       const id = "slot" in operation ? partitionOfSlot(operation.slot, partitions) : 0;
       listAt(byPartition, id).push(row);
     }
@@ -70,7 +72,7 @@ export class RestoredInbox {
       partition.moment.timestamp = Math.max(partition.moment.timestamp, timeMs);
       let lines = "";
       for (const row of rows) {
-        const refusal = push(partition, row);
+        const refusal = push(partition, row, operationOrRefusal(row, this.#partitionsCount));
         if (refusal === undefined) continue;
         const { code, text } = refusal;
         this.refusals.set(code, (this.refusals.get(code) ?? 0) + 1);
@@ -95,9 +97,12 @@ export class RestoredInbox {
   }
 }
 
-function push(partition: OfflinePartition, row: InboxPush): Refusal | undefined {
+function push(
+  partition: OfflinePartition,
+  row: InboxPush,
+  operation: Operation | Refusal,
+): Refusal | undefined {
   const { stack } = partition;
-  const operation = operationOrRefusal(row);
   if (!("slot" in operation)) return operation;
   // The first start would raise an older level too.
   if (stack.level.current < minLevel) apply(partition, levelOperation(minLevel));
@@ -118,9 +123,9 @@ function apply({ stack, moment }: OfflinePartition, operation: Operation): Outco
   return stack.apply(reader, moment);
 }
 
-function operationOrRefusal(row: InboxPush): Operation | Refusal {
+function operationOrRefusal(row: InboxPush, partitionsCount: number): Operation | Refusal {
   try {
-    return operationOfPush(row);
+    return operationOfPush(row, { partitionsCount, level: maxLevel });
   } catch (error) {
     if (!(error instanceof TrubaError)) throw error;
     return { code: error.code, text: error.message };

@@ -112,7 +112,7 @@ function mismatch(
     );
   for (const option of ["clusterName", "partitions"] as const) {
     if ((options[option] ?? found[option]) === found[option]) continue;
-    return `${name} holds the cluster ${JSON.stringify(found.clusterName)} with ${found.partitions} partitions; this node is configured with ${JSON.stringify(options[option])}`;
+    return `${name} holds the cluster ${JSON.stringify(found.clusterName)} with ${found.partitions} partition${found.partitions === 1 ? "" : "s"}; this node is configured with ${JSON.stringify(options[option])}`;
   }
   if (known === undefined || known.clusterId === found.clusterId) return undefined;
   return `${belongs} a different log than the one in ${name}; specify the matching database, or use an empty directory`;

@@ -21,19 +21,19 @@ import { type Operation, OperationWriter } from "../../machines/operation.ts";
 import { batchHeaderBytes, writeBatchHeader } from "../../partition/batch.ts";
 import type { Partition } from "../../partition/partition.ts";
 import { partitionOfSlot, slotOf } from "../../slots/slots.ts";
-import { operationOfPush } from "./inbox-row.ts";
+import { type LogFacts, operationOfPush } from "./inbox-row.ts";
 
 /** Builds one claim per partition that has rows. An invalid row does not delay the others. */
 export function claimsOf(
   rows: readonly InboxRow[],
-  { partitionsCount, random }: { partitionsCount: number; random: Random },
+  { partitionsCount, level, random }: LogFacts & { readonly random: Random },
 ): Pick<InboxRequest, "claims" | "invalid"> {
   const byLog = new Map<number, { number: number; id: string; operation: Operation }[]>();
   const invalid: InboxRequest["invalid"][number][] = [];
   for (const row of rows) {
     const { number, id } = row;
     try {
-      const operation = operationOfPush(row);
+      const operation = operationOfPush(row, { partitionsCount, level });
       const log = partitionOfSlot(operation.slot, partitionsCount);
       const pushes = byLog.get(log) ?? [];
       pushes.push({ number, id, operation });

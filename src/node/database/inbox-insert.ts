@@ -11,6 +11,9 @@ import { inboxPushOf } from "./inbox-row.ts";
 interface InboxAddress {
   readonly schema?: string | undefined;
   readonly clusterId?: string;
+  readonly level: number;
+  /** Version 0.8.0 does not report it. Its level admits no row for which the number matters. */
+  readonly partitions?: number | undefined;
 }
 
 /**
@@ -37,11 +40,11 @@ const invalidCast = "22P02";
  * loop recognizes them.
  */
 export async function insertIntoInbox(
-  { schema, clusterId }: InboxAddress,
+  { schema, clusterId, level, partitions: partitionsCount = 1 }: InboxAddress,
   { tx, rows }: Insertion,
 ): Promise<void> {
   if (schema === undefined) throw noInbox();
-  const pushes = rows.map(({ asked, id }) => inboxPushOf(asked, id));
+  const pushes = rows.map(({ asked, id }) => inboxPushOf(asked, id, { partitionsCount, level }));
   try {
     for (const part of partsOf(pushes)) await run(tx, ...statementOf(part, { schema, clusterId }));
   } catch (cause) {

@@ -132,7 +132,11 @@ export class InboxReader {
     const admits =
       this.#claimed.length <= partitions.length &&
       partitions.every((partition) => partition.admission.admit() === undefined);
-    const claims = claimsOf(admits ? rows : [], { partitionsCount: partitions.length, random });
+    const claims = claimsOf(admits ? rows : [], {
+      partitionsCount: partitions.length,
+      level: Math.min(...partitions.map(({ level }) => level)),
+      random,
+    });
     this.#barriers.asked();
     return { settlements, ...claims, read: this.#read(admits) };
   }

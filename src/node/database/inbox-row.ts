@@ -16,11 +16,12 @@ import { asBuffer } from "../../base/bytes.ts";
 import { TrubaError, errorText } from "../../base/errors.ts";
 import { shown } from "../../base/shown-value.ts";
 import type { InboxPush } from "../../log/database/inbox.ts";
-import type { Operation } from "../../machines/operation.ts";
+import { type Operation, levelOfOperation } from "../../machines/operation.ts";
 import { detached } from "../../machines/owner.ts";
 import { checked } from "../../protocol/verbs/request-check.ts";
 import type { AnyRequest, RequestOf } from "../../protocol/verbs/requests.ts";
 import { operationOf } from "../requests/request-operation.ts";
+import { checkSharedSlots } from "../requests/shared-slots.ts";
 
 /** The verb that a row gets for each request. Version 0.8.0 accepts every option only with these. */
 const rowVerbs = {
@@ -45,13 +46,20 @@ const requestVerbs = new Map<string, RequestVerb>([
 ]);
 
 const lengthBytes = 4;
+/** A row bypasses admission, so it is checked against these. */
+export interface LogFacts {
+  readonly partitionsCount: number;
+  /** The feature level. */
+  readonly level: number;
+}
+
 /** Retries are grouped by target, so prefixes keep kinds and workflows distinct from queues. */
 const kindPrefix = "session ";
 const workflowPrefix = "workflow ";
 
 /** Throws TrubaError for a bad request, as the same request without a transaction would. */
-export function inboxPushOf(asked: AnyRequest, id: string): InboxPush {
-  operationFor(asked, id);
+export function inboxPushOf(asked: AnyRequest, id: string, log: LogFacts): InboxPush {
+  operationFor(asked, id, log);
   const row = (verb: RequestVerb, target: string, options: object, payload?: Uint8Array) => ({
     id,
     verb: rowVerbs[verb],
@@ -82,9 +90,9 @@ export function inboxPushOf(asked: AnyRequest, id: string): InboxPush {
 /**
  * Validates the row again, because any role with INSERT rights can write one. Throws TrubaError.
  */
-export function operationOfPush(push: InboxPush): Operation {
+export function operationOfPush(push: InboxPush, log: LogFacts): Operation {
   try {
-    return operationFor(requestOf(push), push.id);
+    return operationFor(requestOf(push), push.id, log);
   } catch (cause) {
     if (cause instanceof TrubaError) throw cause;
     throw new TrubaError("BADVALUE", `the row is malformed: ${errorText(cause)}`, { cause });
@@ -101,8 +109,12 @@ export function replacedName({ options }: Pick<InboxPush, "options">): string | 
 }
 
 /** A default tag comes from the id, so that every node picks the same partition. */
-function operationFor(asked: AnyRequest, id: string): Operation {
-  return operationOf(asked, { owner: detached, tag: id.slice(0, 8) });
+function operationFor(asked: AnyRequest, id: string, log: LogFacts): Operation {
+  const operation = operationOf(asked, { owner: detached, tag: id.slice(0, 8) });
+  checkSharedSlots(asked, log.partitionsCount);
+  if (levelOfOperation(operation) <= log.level) return operation;
+  const text = `with tx, this ${asked.verb} needs the upgrade to be finished; upgrade all instances, and then run "truba upgrade finish"`;
+  throw new TrubaError("NOTSUPPORTED", text);
 }
 
 function requestOf({ verb: stored, target, options, payload }: InboxPush): AnyRequest {

@@ -23,6 +23,7 @@ import type { PipelineLoad } from "../../partition/batch-builder.ts";
 import type { Partition } from "../../partition/partition.ts";
 import type { RequestIdBudget } from "../../partition/request-id-budget.ts";
 import type { WorkSource } from "../../partition/work-view.ts";
+import { isTag } from "../../protocol/text-formats.ts";
 import { partitionOfSlot, slotOf, slotOfAscii } from "../../slots/slots.ts";
 import { checked } from "../../protocol/verbs/request-check.ts";
 import {
@@ -44,6 +45,7 @@ import { lacksTag, requestIdOf, tagOfId, tagOfRequest } from "./request-tags.ts"
 import { type OwnerListener, Owners } from "./owners.ts";
 import { Backpressure } from "./backpressure.ts";
 import type { PartitionRoute } from "../routing/route.ts";
+import { checkSharedSlots } from "./shared-slots.ts";
 import { Sweep } from "./sweep.ts";
 import { WorkDispatcher } from "./work-dispatcher.ts";
 import { ask } from "./workflow-ask.ts";
@@ -387,9 +389,9 @@ export class Requests {
   ): Operation {
     const asked = { verb, request } as AnyRequest;
     // Generate a tag only if it is needed, which is rare.
-    const tag = lacksTag(asked) ? (context?.tag ?? this.newTag(context ?? {})) : "";
+    const tag = lacksTag(asked) ? this.#tagFor(context ?? {}) : "";
     const operation = operationOf(asked, { owner, tag });
-    if (asked.verb === "queue.move") this.#checkMove(asked.request);
+    checkSharedSlots(asked, this.#node.routes.length);
     if (holdsWork(verb, request)) this.owners.mayHold(owner, this.routeOf(operation.slot).id);
     return operation;
   }
@@ -465,14 +467,12 @@ export class Requests {
     return this.operation(asked.verb, asked.request, context.owner, { ...context, tag });
   }
 
-  /** With several partitions, two queues without a common tag would share one only by chance. */
-  #checkMove({ queue, to }: RequestOf<"queue.move">): void {
-    // An unchecked request may have `null` for a field that is not given.
-    if (this.#node.routes.length === 1 || slotOfAscii(to ?? queue) === slotOfAscii(queue)) return;
-    throw new TrubaError(
-      "CROSSSLOT",
-      `queues "${queue}" and "${to}" must have the same {tag} for a task to move between them, or the database must be created with --partitions 1`,
-    );
+  /** The tag of a new session or run, which an atomic group takes from one of its other keys. */
+  #tagFor(context: Pick<RequestContext, "tag" | "requestId">): string {
+    const { tag } = context;
+    // A key need not be a valid tag. With one partition, a new tag serves as well.
+    const isUsable = tag !== undefined && (this.#node.routes.length > 1 || isTag(tag));
+    return isUsable ? tag : this.newTag(context);
   }
 
   #slotOfAtomic(operations: readonly Operation[]): number {
@@ -482,7 +482,7 @@ export class Requests {
     if (other < 0) return first;
     throw new TrubaError(
       "CROSSSLOT",
-      `requests 0 and ${other} of the group are on different partitions; give their keys the same {tag}, or create the database with --partitions 1`,
+      `requests 0 and ${other} of the group are on different partitions; give their keys the same {tag}, or use a database with one partition`,
     );
   }
 

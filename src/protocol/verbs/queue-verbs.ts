@@ -352,7 +352,7 @@ export const queueVerbs = defineVerbs(common, {
     request: {
       queue,
       ...target,
-      to: queue.guard("TO", "target queue, which must have the same {tag}"),
+      to: queue.guard("TO", "target queue"),
       priority: priority.option("PRIORITY"),
       delayMs: delayMs.option("DELAY", "new delay, counted from now; 0 removes the delay"),
       atMs: pushOptions.atMs,

@@ -122,10 +122,7 @@ export const scheduleVerbs = defineVerbs(common, {
       payload: payload.option("PAYLOAD"),
       placeholder: placeholder.option("PLACEHOLDER"),
       priority: priority.option("PRIORITY"),
-      group: taskGroup.option(
-        "GROUP",
-        "group of the tasks or runs, so that they do not overlap; for runs, the schedule's name or its {tag}",
-      ),
+      group: taskGroup.option("GROUP", "group of the tasks or runs, so that they do not overlap"),
       everyMs: everyMs.option("EVERY"),
       overlap: overlap.option("OVERLAP"),
       fixedTimes: fixedTimes.option("FIXEDTIMES"),

@@ -80,7 +80,7 @@ export const workflowVerbs = defineVerbs(common, {
         min: 1,
         max: limits.delayMaxMs,
       }).option("TIMEOUT"),
-      group: text("runs of one group execute one at a time, in order; it must be the id's {tag}", {
+      group: text("runs of one group execute one at a time, in order", {
         format: checkTag,
       }).option("GROUP"),
     },

@@ -35,7 +35,7 @@ interface Queued {
 
 const crossSlot = errorOutcome(
   "CROSSSLOT",
-  "the keys of a group must be on one partition; give them the same {tag}, or create the database with --partitions 1",
+  "the keys of a group must be on one partition; give them the same {tag}, or use a database with one partition",
 );
 
 export class Transaction implements AtomicOperations {

@@ -35,7 +35,7 @@ export const substitutes: readonly (readonly [names: string, advice: string])[] 
   ],
   [
     "HSET HSETNX HMSET HGET HMGET HGETALL HDEL HEXISTS HINCRBY HKEYS HVALS HLEN HSCAN",
-    "there are no hashes; keep JSON in a record, or a record for each field under one {tag}",
+    "there are no hashes; keep JSON in a record, or a record for each field",
   ],
   [
     "SADD SREM SISMEMBER SMEMBERS SCARD SPOP SSCAN",

@@ -1,5 +1,4 @@
 /** Builds the heartbeat response from the node's in-memory view; it needs no majority. */
-import { present } from "../../base/present.ts";
 import type { ClusterView, KnownNode } from "../../cluster/cluster-view.ts";
 import { voterCounts } from "../../cluster/roster/partition-state.ts";
 import { listedNode } from "../../node/key-place.ts";
@@ -13,6 +12,7 @@ import { factorWarning, votersWarning } from "./voter-warnings.ts";
 
 export function heartbeatOf({ node, advertised }: ServerContext, own = advertised): Heartbeat {
   const { replicationFactor } = node.cluster;
+  const schema = node.cluster.database?.schema;
   const members = node.cluster.nodes();
   const up = members.filter(({ isUp }) => isUp);
   const warning =
@@ -29,7 +29,8 @@ export function heartbeatOf({ node, advertised }: ServerContext, own = advertise
     clusterId: node.identity.clusterId,
     ready: readinessError(node) === undefined,
     level: node.requests.level,
-    ...present({ schema: node.cluster.database?.schema }),
+    // A client checks a push with `tx` itself, because the node sees it only after the commit.
+    ...(schema !== undefined && { schema, partitions: node.partitions.length }),
     ...(node.cluster.placement === "spread" ? { placement: node.cluster.placementVersion } : {}),
   };
 }

@@ -382,11 +382,8 @@ suite("configuration fuzzing", () => {
         assert.equal(values === undefined, found.length > 0);
         for (const { text: said } of found) assert.ok(said.length > 0);
         if (values === undefined) return;
-        assert.ok(
-          Number.isInteger(values.partitions) &&
-            values.partitions >= 1 &&
-            values.partitions <= 1_024,
-        );
+        const { partitions = 1 } = values;
+        assert.ok(Number.isInteger(partitions) && partitions >= 1 && partitions <= 1_024);
         for (const address of [values.listen, values.http]) {
           if (values.insecure || address === "off") continue;
           const host = address.host.toLowerCase();

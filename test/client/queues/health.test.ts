@@ -14,7 +14,7 @@ const never = () => new Promise<void>(() => {});
 
 async function openWorld(settings = {}) {
   const clock = new VirtualClock(1_800_000_000_000);
-  const db = await open({ memory: true, clock, logger: silentLogger });
+  const db = await open({ memory: true, clock, logger: silentLogger, partitions: 4 });
   const queue = db.queue(defineQueue("jobs", settings));
   await queue.create();
   const health = async () => must((await queue.stats()).health);

@@ -10,7 +10,13 @@ const jobs = queue("jobs");
 
 async function emptyNode() {
   const clock = new VirtualClock();
-  const db = await open({ memory: true, clock, maxMemory: "16MiB", logger: silentLogger });
+  const db = await open({
+    memory: true,
+    clock,
+    maxMemory: "16MiB",
+    logger: silentLogger,
+    partitions: 4,
+  });
   return { clock, db, [Symbol.asyncDispose]: () => db.close() };
 }
 

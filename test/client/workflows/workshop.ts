@@ -1,4 +1,7 @@
-/** An in-memory database on a virtual clock with one workflow, for testing workflow rules. */
+/**
+ * An in-memory database on a virtual clock with one workflow, for testing workflow rules. It has
+ * four partitions, so that the tasks and atomic groups of a run also go to other partitions.
+ */
 import { silentLogger } from "../../../src/base/logger.ts";
 import {
   open,
@@ -17,7 +20,7 @@ export async function workshop(definition: WorkflowDefinition = workflow("w")) {
   const clock = new VirtualClock();
   const warnings: string[] = [];
   const logger = { ...silentLogger, warn: (_: object, text: string) => void warnings.push(text) };
-  const db = await open({ memory: true, clock, logger });
+  const db = await open({ memory: true, clock, logger, partitions: 4 });
   const runs = db.workflows(definition);
   const errors: string[] = [];
   const onError = (error: unknown): void => void errors.push((error as Error).message);

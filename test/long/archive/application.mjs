@@ -11,7 +11,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 const [library = "", data = "", archive = "", ...names] = process.argv.slice(2);
 /** @type {typeof import("../../../src/index.ts")} */
 const { open } = await import(library);
-const db = await open(data, { shared: true, archive: JSON.parse(archive) });
+const db = await open(data, { shared: true, partitions: 4, archive: JSON.parse(archive) });
 const queues = names.map((name) => db.queue(name));
 const document = db.document("turns");
 if (!(await db.documents()).includes("turns")) await document.put({ numbers: [] });

@@ -12,6 +12,7 @@ import { queue } from "../../../src/client/definitions.ts";
 import { eventually } from "../../support/checks.ts";
 import { listenLocally } from "../../support/resources.ts";
 import { ProcessCluster } from "../../support/processes/cluster.ts";
+import { fourPartitions } from "../../support/processes/program.ts";
 
 export interface AttemptRounds {
   /** The number of tasks for the handler. Every hundredth task always fails. */
@@ -46,7 +47,9 @@ export async function attemptRounds({ tasks, perSecond, rollingRestarts }: Attem
   });
   const handler = `http://127.0.0.1:${await listenLocally(server)}/`;
   // The long task uses half of this time, and a leadership transfer and the clients up to 1.6 s.
-  await using cluster = new ProcessCluster({ flags: ["--shutdown-seconds", "10s"] });
+  await using cluster = new ProcessCluster({
+    flags: [...fourPartitions, "--shutdown-seconds", "10s"],
+  });
   const directory = cluster.directory.path;
   writeFileSync(join(directory, "truba.yaml"), JSON.stringify({ queues: { jobs: { handler } } }));
   try {

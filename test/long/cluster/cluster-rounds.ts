@@ -8,6 +8,7 @@ import { eventually } from "../../support/checks.ts";
 import { Client, digestsOf, textOf } from "../../support/processes/client.ts";
 import { ClusterLoad } from "./cluster-load.ts";
 import { ProcessCluster } from "../../support/processes/cluster.ts";
+import { fourPartitions } from "../../support/processes/program.ts";
 import { FaultShim } from "../../support/processes/fault-shim.ts";
 import type { OwnNetwork } from "./one-way-cut.ts";
 import type { ServerProcess } from "../../support/processes/program.ts";
@@ -42,7 +43,9 @@ export async function runClusterRounds({
   network,
   ended,
 }: RoundsOptions): Promise<{ operations: number; tasks: number }> {
-  await using cluster = new ProcessCluster({ flags: ["--dead-after", "3", "--log-level", "warn"] });
+  await using cluster = new ProcessCluster({
+    flags: [...fourPartitions, "--dead-after", "3", "--log-level", "warn"],
+  });
   const shims = new Map<ServerProcess, FaultShim | undefined>();
   for (const name of ["n1", "n2", "n3"]) {
     const folder = join(cluster.directory.path, name);

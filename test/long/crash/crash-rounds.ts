@@ -12,7 +12,7 @@ import { until } from "../../support/checks.ts";
 import { digestsOf } from "../../support/processes/client.ts";
 import type { Client } from "../../support/processes/client.ts";
 import { CrashWorker } from "./crash-worker.ts";
-import { runServe, ServerProcess } from "../../support/processes/program.ts";
+import { runServe, ServerProcess, fourPartitions } from "../../support/processes/program.ts";
 
 export interface CrashOptions {
   readonly rounds: number;
@@ -136,7 +136,7 @@ class CrashRounds {
   }
 
   #serveOptions() {
-    const flags = ["--log-level", "warn"];
+    const flags = [...fourPartitions, "--log-level", "warn"];
     return { data: this.#data, flags };
   }
 

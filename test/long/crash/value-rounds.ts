@@ -16,7 +16,7 @@ import { main } from "../../support/build.ts";
 import { Deadline } from "../../support/durations.ts";
 import { type Client, Lost, fieldsOf, textOf } from "../../support/processes/client.ts";
 import type { CrashOptions } from "./crash-rounds.ts";
-import { ServerProcess, run, runServe } from "../../support/processes/program.ts";
+import { ServerProcess, run, runServe, fourPartitions } from "../../support/processes/program.ts";
 import { valuesEnvironment } from "../../support/value-options.ts";
 
 const workersCount = 8;
@@ -34,7 +34,7 @@ export async function runValueRounds({
   const random = new SeededRandom(seed);
   const data = join(directory, "data");
   const environment = valuesEnvironment({ minBytes: 512, cacheBytes: 4_194_304 });
-  const options = { data, main, environment };
+  const options = { data, main, environment, flags: fourPartitions };
   const workers = Array.from({ length: workersCount }, (_, id) => new Worker(id, random.u32()));
   const summary = { packs: 0, interruptedSteps: 0, valuesChecked: 0 };
   for (let round = 1; round <= rounds + 1; round++) {

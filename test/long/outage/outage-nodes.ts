@@ -13,6 +13,7 @@ import type * as truba from "../../../src/index.ts";
 import { main, builtLibrary } from "../../support/build.ts";
 import { sameDigests } from "../cluster/cluster-rounds.ts";
 import { ProcessCluster } from "../../support/processes/cluster.ts";
+import { fourPartitions } from "../../support/processes/program.ts";
 import { Program } from "../../support/processes/library-program.ts";
 import { TemporaryDirectory } from "../../support/resources.ts";
 
@@ -121,7 +122,7 @@ export class Servers implements AsyncDisposable {
     const flags = databaseUrl === undefined ? [] : ["--log", databaseUrl];
     if (volumes.resource === "memory") flags.push("--max-memory", String(limits.memoryMinBytes));
     this.#volumes = volumes;
-    this.#cluster = new ProcessCluster({ flags });
+    this.#cluster = new ProcessCluster({ flags: [...fourPartitions, ...flags] });
     this.#isOnDatabase = databaseUrl !== undefined;
   }
 

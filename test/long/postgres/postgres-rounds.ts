@@ -11,7 +11,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { must } from "../../../src/base/assert.ts";
 import { type Truba, TrubaError, connect, queue } from "../../../src/index.ts";
 import { eventually } from "../../support/checks.ts";
-import { ServerProcess } from "../../support/processes/program.ts";
+import { ServerProcess, fourPartitions } from "../../support/processes/program.ts";
 import { PostgresServer, urlOf } from "../../support/postgres/postgres-server.ts";
 import { untilDigestsAgree } from "../../support/processes/client.ts";
 import { waitingTexts } from "../../support/processes/waiting-texts.ts";
@@ -112,7 +112,7 @@ export async function playRounds({
     nodes[node] = await ServerProcess.start({
       data: dataOf(node),
       listen: `127.0.0.1:${ports[node]}`,
-      flags,
+      flags: [...fourPartitions, ...flags],
     });
   };
   const load = new Load();

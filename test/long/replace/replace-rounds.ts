@@ -9,7 +9,7 @@ import { eventually } from "../../support/checks.ts";
 import { ClusterLoad } from "../cluster/cluster-load.ts";
 import { sameDigests } from "../cluster/cluster-rounds.ts";
 import { ProcessCluster } from "../../support/processes/cluster.ts";
-import { type ServerProcess } from "../../support/processes/program.ts";
+import { type ServerProcess, fourPartitions } from "../../support/processes/program.ts";
 import { freePort } from "../../support/resources.ts";
 import { StepLoad } from "../cluster/step-load.ts";
 
@@ -18,7 +18,7 @@ import { StepLoad } from "../cluster/step-load.ts";
  * Throws if a guarantee is violated.
  */
 export async function replaceRound({ restMs }: { restMs: number }): Promise<string> {
-  await using cluster = new ProcessCluster({ flags: ["--log-level", "warn"] });
+  await using cluster = new ProcessCluster({ flags: [...fourPartitions, "--log-level", "warn"] });
   const addresses: string[] = [];
   while (addresses.length < 3) addresses.push(`127.0.0.1:${await freePort()}`);
   await Promise.all(

@@ -37,7 +37,7 @@ type LanePlan = { readonly name: LoadName } & Pick<LoadContext, "tag" | "lane">;
 const stallMs = 30_000;
 /** Work that takes this long shows that the machine is too busy to judge a stall. */
 const slowMs = 5_000;
-/** The default number of partitions. */
+/** As on the servers of `targets.ts`. */
 const partitionsCount = 4;
 const lanesPerPartition = 2;
 
@@ -68,7 +68,7 @@ function openDatabase(): Promise<library.Truba | library.EmbeddedTruba> {
   if ("addresses" in database) return truba.connect(database.addresses);
   const logger = { debug() {}, info: logLine, warn: logLine, error: logLine };
   const { directory, ...options } = database;
-  return truba.open(directory, { ...options, logger });
+  return truba.open(directory, { ...options, logger, partitions: partitionsCount });
 }
 
 function logLine(fields: object, message: string): void {

@@ -11,7 +11,11 @@ import { eventually } from "../../support/checks.ts";
 import { PostgresServer } from "../../support/postgres/postgres-server.ts";
 import { ProcessCluster } from "../../support/processes/cluster.ts";
 import { cpuMsOf } from "../../support/processes/process-usage.ts";
-import { RunningProcess, type ServerProcess } from "../../support/processes/program.ts";
+import {
+  RunningProcess,
+  type ServerProcess,
+  fourPartitions,
+} from "../../support/processes/program.ts";
 import type { Assignment, Report } from "./application.ts";
 import { type Subject, answerOf, sumOf } from "./sampling.ts";
 import type { Scenario } from "./scenarios.ts";
@@ -73,7 +77,7 @@ export class Target implements AsyncDisposable {
     this.#plan = plan;
     this.#database = database;
     // The fixture would choose small segments, so even the default size is passed.
-    const flags = ["--wal-segment-bytes", String(segmentBytesOf(plan))];
+    const flags = [...fourPartitions, "--wal-segment-bytes", String(segmentBytesOf(plan))];
     if (plan.target === "spread") flags.push("--placement", "spread");
     if (database) flags.push("--log", database.checkedUrl, "--document-keep", "disk");
     this.#cluster = new ProcessCluster({ flags });

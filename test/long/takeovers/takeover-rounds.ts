@@ -20,7 +20,7 @@ export async function takeoverRounds(rounds: number): Promise<string> {
   using place = new TemporaryDirectory();
   const [data, journal] = [join(place.path, "data"), join(place.path, "events")];
   {
-    await using first = await open(data);
+    await using first = await open(data, { partitions: 4 });
     await first.document("list").put([]);
   }
   const running = new Set<Program>();

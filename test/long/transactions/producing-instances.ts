@@ -5,7 +5,7 @@ import { createInterface } from "node:readline";
 import { must } from "../../../src/base/assert.ts";
 import { type Truba, connect } from "../../../src/index.ts";
 import { eventually } from "../../support/checks.ts";
-import { RunningProcess, ServerProcess } from "../../support/processes/program.ts";
+import { RunningProcess, ServerProcess, fourPartitions } from "../../support/processes/program.ts";
 import { Producer } from "./planned-transactions.ts";
 
 // @inputs test/long/transactions/producing-program.ts
@@ -49,7 +49,13 @@ export class ServedInstance implements ProducingInstance {
   constructor(options: InstanceOptions) {
     this.folder = options.folder;
     this.#options = options;
-    const flags = ["--log", options.url, "--dead-after", `${options.deadAfterMs}ms`];
+    const flags = [
+      ...fourPartitions,
+      "--log",
+      options.url,
+      "--dead-after",
+      `${options.deadAfterMs}ms`,
+    ];
     this.#server = new ServerProcess({ data: options.folder, flags });
   }
 

@@ -9,7 +9,7 @@ import { Producer } from "./planned-transactions.ts";
 const [folder = "", url = "", deadAfterMs, seed] = process.argv.slice(2);
 const { open } = await loadLibrary();
 console.log(`loaded after ${Math.round(performance.now())} ms`);
-const db = await open(folder, { log: url, deadAfter: `${Number(deadAfterMs)}ms` });
+const db = await open(folder, { log: url, partitions: 4, deadAfter: `${Number(deadAfterMs)}ms` });
 const producer = new Producer(db, { url, seed: Number(seed) });
 const answer = async (line: string): Promise<string | undefined> =>
   line === "listen"

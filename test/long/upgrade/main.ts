@@ -27,7 +27,7 @@ import { ClusterLoad } from "../cluster/cluster-load.ts";
 import { sameDigests } from "../cluster/cluster-rounds.ts";
 import { ProcessCluster } from "../../support/processes/cluster.ts";
 import { everyVerbKinds, playEveryVerb } from "./every-verb.ts";
-import { ServerProcess, run } from "../../support/processes/program.ts";
+import { ServerProcess, run, fourPartitions } from "../../support/processes/program.ts";
 import { TemporaryDirectory } from "../../support/resources.ts";
 import { environmentAhead, laterStarts, sqlAhead } from "./later.ts";
 import { upgradeSharedDirectory } from "./shared-directory.ts";
@@ -124,7 +124,9 @@ async function upgrade(engine: string, database?: PostgresServer): Promise<void>
   const config = join(scratch.path, "truba.yaml");
   const isOwn = logFlags.length === 0;
   writeFileSync(config, everyVerbKinds + (isOwn ? "" : "documents: {keep: disk}\n"));
-  await using cluster = new ProcessCluster({ flags: [...logFlags, "--config", config] });
+  await using cluster = new ProcessCluster({
+    flags: [...fourPartitions, ...logFlags, "--config", config],
+  });
   const players: Player[] = [];
   for (const name of ["n1", "n2", "n3"])
     await cluster.add({ main: oldMain, flags: ["--name", name] });

@@ -45,7 +45,7 @@ const environment = { ...systemEnvironment(), clock };
 const ownProcess = processMemory(limitBytes);
 const memory = { maxBytes: limitBytes, machineBytes: limitBytes, ownProcess };
 const node = await ticking(
-  Node.open(environment, { dataDirectory: directory.path, memory, walSegmentBytes }),
+  Node.open(environment, { dataDirectory: directory.path, partitions: 4, memory, walSegmentBytes }),
 );
 const channel = new LocalChannel(node, clock, () => ticking(stopNode(node)));
 await using db = new Truba(channel, environment);

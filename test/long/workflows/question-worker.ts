@@ -2,7 +2,7 @@
 import { loadLibrary } from "../../support/build.ts";
 
 const truba = await loadLibrary();
-const db = await truba.open(String(process.argv[2]), { shared: true });
+const db = await truba.open(String(process.argv[2]), { shared: true, partitions: 4 });
 
 function onError(error: unknown, run: unknown): void {
   // An error without a run has stopped the worker.

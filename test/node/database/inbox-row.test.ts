@@ -7,15 +7,22 @@ import type { InboxPush } from "../../../src/log/database/inbox.ts";
 import { type Operation, OperationWriter } from "../../../src/machines/operation.ts";
 import { detached } from "../../../src/machines/owner.ts";
 import { operationOf } from "../../../src/node/requests/request-operation.ts";
+import { maxLevel, minLevel } from "../../../src/base/feature-level.ts";
 import { claimsOf } from "../../../src/node/database/inbox-entries.ts";
-import { inboxPushOf, operationOfPush } from "../../../src/node/database/inbox-row.ts";
+import {
+  type LogFacts,
+  inboxPushOf,
+  operationOfPush,
+} from "../../../src/node/database/inbox-row.ts";
 import type { AnyRequest } from "../../../src/protocol/verbs/requests.ts";
 import { byRound } from "../../support/round.ts";
 
 const id = "0123abcd-0000-4000-8000-000000000000";
+const log = { partitionsCount: 1, level: maxLevel };
 const plain = inboxPushOf(
   { verb: "queue.push", request: { queue: "q", payload: Buffer.of(1) } },
   id,
+  log,
 );
 
 const name = fc.stringMatching(/^[a-z"'\\.]{1,12}$/);
@@ -68,20 +75,35 @@ const malformed: readonly (readonly [Partial<InboxPush>, RegExp])[] = [
   [{ verb: "queue.pushmany", payload: Buffer.of() }, /^BADVALUE /],
 ];
 
-function claimed(pushes: readonly InboxPush[]) {
+function claimed(pushes: readonly InboxPush[], facts: LogFacts = log) {
   const rows = pushes.map((push, index) => ({ ...push, number: index + 1, wasRefused: false }));
   return claimsOf(rows, {
-    partitionsCount: 1,
+    ...facts,
     random: new SeededRandom(1),
   });
 }
 
 function sameOperation(asked: AnyRequest): void {
   const direct = operationOf(asked, { owner: detached, tag: "0123abcd" });
-  assert.equal(encoded(operationOfPush(inboxPushOf(asked, id))), encoded(direct));
+  assert.equal(encoded(operationOfPush(inboxPushOf(asked, id, log), log)), encoded(direct));
 }
 
 suite("inbox rows", () => {
+  test("a run whose group is not its tag needs one partition, and a finished upgrade", () => {
+    const request = { workflow: "w", id: "order-7", group: "ann" };
+    const asked = { verb: "workflow.start", request } as const;
+    const row = inboxPushOf(asked, id, log);
+    assert.equal(claimed([row]).claims.length, 1);
+    for (const [facts, code] of [
+      [{ ...log, partitionsCount: 4 }, "BADVALUE"],
+      [{ ...log, level: minLevel }, "NOTSUPPORTED"],
+    ] as const) {
+      assert.throws(() => inboxPushOf(asked, id, facts), { code });
+      const { claims, invalid } = claimed([row], facts);
+      assert.deepEqual([claims, invalid.map(({ error }) => error.split(" ")[0])], [[], [code]]);
+    }
+  });
+
   test("an inbox row encodes to the same operation as its original request", async () => {
     await fc.assert(fc.property(requests, sameOperation), {
       numRuns: byRound({ short: 50, long: 300 }),
@@ -97,8 +119,11 @@ suite("inbox rows", () => {
       ["workflow.start", { verb: "workflow.start", request: { workflow: "w", input: "1" } }],
     ];
     for (const [verb, asked] of stored) {
-      const row = inboxPushOf(asked, id);
-      assert.equal(encoded(operationOfPush({ ...row, verb })), encoded(operationOfPush(row)));
+      const row = inboxPushOf(asked, id, log);
+      assert.equal(
+        encoded(operationOfPush({ ...row, verb }, log)),
+        encoded(operationOfPush(row, log)),
+      );
     }
   });
 

@@ -23,6 +23,7 @@ import {
   notBuilt,
   run,
   runServe,
+  fourPartitions,
 } from "../../support/processes/program.ts";
 import { PseudoTerminal, noTerminal } from "../../support/processes/pseudo-terminal.ts";
 import { tokenOf, tokensYaml } from "../../support/processes/tokens.ts";
@@ -83,7 +84,7 @@ async function assertRestores(file: string, expected?: { tasks: number }): Promi
 
 async function filledBackup(tasks = 3): Promise<string> {
   const file = place();
-  await using db = await open(place());
+  await using db = await open(place(), { partitions: 4 });
   await fill(db, { tasks });
   assert.deepEqual(await db.backup(file), {
     bytes: fs.statSync(file).size,
@@ -96,7 +97,10 @@ async function filledBackup(tasks = 3): Promise<string> {
 suite("backups", { skip: notBuilt, concurrency: 2 }, () => {
   test("backs up a node without HTTP to a private file or a pipe, for admins only", async () => {
     const [admin, writer] = [tokenOf("admin", randomUUID()), tokenOf("write", randomUUID())];
-    await using server = await ServerProcess.start({ settings: tokensYaml(admin, writer) });
+    await using server = await ServerProcess.start({
+      settings: tokensYaml(admin, writer),
+      flags: fourPartitions,
+    });
     await using db = await connect(server.address, { token: writer.secret });
     await fill(db);
     const file = place();

@@ -69,7 +69,7 @@ async function selected(only: string): Promise<string[]> {
 
 suite("export and import", { skip: notBuilt, concurrency: 2 }, () => {
   before(async () => {
-    await using db = await open(join(folder.path, "shop"));
+    await using db = await open(join(folder.path, "shop"), { partitions: 4 });
     await fillShop(db);
     await db.close();
     await output("export shop.jsonl --data shop");

@@ -23,7 +23,7 @@ async function follow(output: string, pattern: RegExp, exitCode = 0): Promise<st
 
 async function fill(parent: string): Promise<string> {
   const data = join(parent, "it's my data");
-  await using db = await open(data);
+  await using db = await open(data, { partitions: 4 });
   for (const key of keys) await db.records().set(key, "v".repeat(1_000));
   await db.records().set("tiny", "kept");
   // A backup writes the checkpoints.

@@ -8,7 +8,7 @@ import { digestsOf, fieldsOf, Lost, textOf } from "../../support/processes/clien
 import type { Client } from "../../support/processes/client.ts";
 import { FaultShim, noShim } from "../../support/processes/fault-shim.ts";
 import type { Fault } from "../../support/processes/fault-shim.ts";
-import { notBuilt, run, ServerProcess } from "../../support/processes/program.ts";
+import { notBuilt, run, ServerProcess, fourPartitions } from "../../support/processes/program.ts";
 import { TemporaryDirectory } from "../../support/resources.ts";
 
 const skip = notBuilt === false ? noShim : notBuilt;
@@ -20,6 +20,7 @@ async function faultyNode() {
   const server = await ServerProcess.start({
     directory: directory.path,
     environment: shim.environment,
+    flags: fourPartitions,
   });
   return {
     shim,

@@ -113,7 +113,7 @@ suite("serving on PostgreSQL", { skip: noPostgres || notBuilt, concurrency: true
       [
         place(),
         { ...first, partitions: 32 },
-        /holds the cluster "Truba" with 4 partitions; this node is configured with 32/,
+        /holds the cluster "Truba" with 1 partition; this node is configured with 32/,
       ],
       [place(), { log: `${server.url}_not` }, /database "postgres_not" does not exist/],
       [place(), { log: "" }, /^log is empty; it must be "own" or the address/],

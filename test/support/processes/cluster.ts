@@ -4,7 +4,7 @@ import { must } from "../../../src/base/assert.ts";
 import type { MemberStatus } from "../../../src/protocol/cluster-status.ts";
 import { eventually } from "../checks.ts";
 import { TemporaryDirectory } from "../resources.ts";
-import { type ServerOptions, anyPort, ServerProcess } from "./program.ts";
+import { type ServerOptions, anyPort, fourPartitions, ServerProcess } from "./program.ts";
 
 export interface ClusterOptions {
   /** The number of nodes. Default: 3. */
@@ -27,9 +27,13 @@ export class ProcessCluster implements AsyncDisposable {
     this.#options = options;
   }
 
-  /** Starts nodes named n1, n2, …, and waits until the cluster is healthy. */
+  /**
+   * Starts nodes named n1, n2, …, and waits until the cluster is healthy. It has four partitions,
+   * unless the flags name another number.
+   */
   static async start(options: ClusterOptions = {}): Promise<ProcessCluster> {
-    const cluster = new ProcessCluster(options);
+    const flags = [...fourPartitions, ...(options.flags ?? [])];
+    const cluster = new ProcessCluster({ ...options, flags });
     try {
       for (let n = 1; n <= (options.nodes ?? 3); n++)
         await cluster.add({ flags: ["--name", `n${n}`] });

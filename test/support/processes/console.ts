@@ -5,7 +5,7 @@ import type { Truba } from "../../../src/client/truba.ts";
 import { connect } from "../../../src/embedded/connect.ts";
 import { eventually } from "../checks.ts";
 import { closePage, launch, openPage } from "./chromium.ts";
-import { ServerProcess, anyPort } from "./program.ts";
+import { ServerProcess, anyPort, fourPartitions } from "./program.ts";
 
 /** Text that would run a script if it were rendered as HTML. */
 export const markup = "<img/src=x/onerror=alert(1)>";
@@ -92,7 +92,10 @@ export function sharedConsole(): { db: Truba; ui: ConsolePage } {
   let server: ServerProcess;
   let browser: Browser;
   before(async () => {
-    [server, browser] = await Promise.all([ServerProcess.start({ http: anyPort }), launch()]);
+    [server, browser] = await Promise.all([
+      ServerProcess.start({ http: anyPort, flags: fourPartitions }),
+      launch(),
+    ]);
     shared.db = await connect(server.address);
     shared.ui = await ConsolePage.open(browser, server.url);
   });

@@ -127,6 +127,9 @@ export const anyPort = "127.0.0.1:0";
 /** With these flags, a shutdown that waits for its grace period makes the test time out. */
 export const patientStop = ["--shutdown-seconds", "1h"];
 
+/** For a test of routing, of merged listings, or of anything else that involves several partitions. */
+export const fourPartitions = ["--partitions", "4"];
+
 export interface ServeOptions extends ProcessOptions {
   /** Default: `data` in the working directory. */
   readonly data?: string;

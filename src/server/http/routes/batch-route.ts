@@ -58,9 +58,9 @@ export function batchRoute(requests: Requests): Route {
     path: "/v1/batch",
     group: "groups",
     role: "write",
-    summary: "Apply several writes on one partition atomically",
+    summary: "Apply several writes atomically",
     description:
-      "If any request or condition fails, nothing is applied. The error is EXECABORT, with the request's index and its error code as cause. Give keys the same {tag} to place them on one partition.",
+      "If any request or condition fails, nothing is applied. The error is EXECABORT, with the request's index and its error code as cause. If the database has several partitions, the keys must be on one of them.",
     body: jsonBody(body),
     headers: [traceHeader],
     once: true,
