@@ -2,7 +2,7 @@
  * Three nodes of Truba beside three of etcd. Clients ask the leader, one request at a time each.
  *
  *     node bench/three-nodes.ts [--rounds 7] [--seconds 4] [--quick]
- *         [--against CHECKOUT] [--truba="--partitions 1"]…
+ *         [--against CHECKOUT] [--truba="--partitions 4"]…
  *
  * `--against` measures a cluster of another build in the place of etcd. Each `--truba` adds a
  * cluster whose nodes get these flags, so settings are compared in one run.

@@ -28,8 +28,6 @@ x-node: &node
     TRUBA_CONFIG: /run/secrets/truba.yaml
     TRUBA_PEER_TOKEN_FILE: /run/secrets/peer-token
     TRUBA_JOIN: truba-1:8765,truba-2:8765,truba-3:8765
-    TRUBA_PLACEMENT: spread
-    TRUBA_PARTITIONS: "16"
     TRUBA_MAX_MEMORY: 1800MiB
 
 services:

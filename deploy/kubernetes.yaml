@@ -95,8 +95,6 @@ spec:
               value: truba-0.truba-peers.$(NAMESPACE).svc:8765,truba-1.truba-peers.$(NAMESPACE).svc:8765,truba-2.truba-peers.$(NAMESPACE).svc:8765
             - { name: TRUBA_CONFIG, value: /etc/truba/truba.yaml }
             - { name: TRUBA_PEER_TOKEN_FILE, value: /etc/truba/peer-token }
-            - { name: TRUBA_PLACEMENT, value: spread }
-            - { name: TRUBA_PARTITIONS, value: "16" }
             - { name: TRUBA_MAX_MEMORY, value: 1800MiB }
           ports:
             - { name: client, containerPort: 8765 }

@@ -16,9 +16,8 @@ interface Order {
   readonly item: string;
 }
 
-// All names share one {tag}, because an atomic group works on a single partition.
-const orders = queue("{shop}orders", { lease: "30s" });
-const mails = queue("{shop}mails");
+const orders = queue("orders", { lease: "30s" });
+const mails = queue("mails");
 const shipments = session("shipment", { record: text(), delay: "1s", spread: 0, repeats: 0 });
 const book = records();
 
@@ -30,7 +29,7 @@ await db.queue(mails).create();
 
 // Queue the orders. The dedup id keeps a restart from queuing an order twice.
 for (let i = 0; i < Number(count); i++) {
-  const key = `{shop}00000000-0000-4000-8000-${String(i).padStart(12, "0")}`;
+  const key = `00000000-0000-4000-8000-${String(i).padStart(12, "0")}`;
   const order: Order = { key, item: `item ${i}` };
   await db.queue(orders).push(JSON.stringify(order), { dedup: key });
 }
@@ -38,7 +37,7 @@ console.log(`queued ${count} orders`);
 
 await using _worker = db.queue(orders).work({ concurrency: 8 }, async (task) => {
   const order = task.json() as Order;
-  const shipment = await db.sessions(shipments).new(`order ${order.key}`, { tag: "shop" });
+  const shipment = await db.sessions(shipments).new(`order ${order.key}`);
   await db.atomic((group) => {
     group.ack(task);
     group.records(book).set(order.key, order.item, { ifAbsent: true });

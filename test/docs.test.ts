@@ -8,7 +8,7 @@ import { errorCodes, errorTable } from "../src/base/errors.ts";
 import { limits } from "../src/base/limits.ts";
 import { repository } from "./support/repository.ts";
 
-// @inputs docs/ src/ deploy/alerts.yaml
+// @inputs README.md docs/ src/ deploy/alerts.yaml
 
 const read = (path: string): string => readFileSync(join(repository, path), "utf8");
 
@@ -20,6 +20,19 @@ function rows(path: string): string[][] {
     .map((line) => line.split(/(?<!\\)\|/).slice(1, -1))
     .map((cells) => cells.map((cell) => cell.trim().replaceAll("`", "")));
 }
+
+test("the user's manual has no tags, which only a database with several partitions needs", () => {
+  const guides = readdirSync(join(repository, "docs/guides")).map((name) => `docs/guides/${name}`);
+  // A name in braces is no tag after `$`, or in a string of Python that begins with `f`.
+  const tag = /(?<!\$|\bf".*)\{[\w:/-]+\}|\{\$\{|CROSSSLOT/;
+  const found = ["README.md", "docs/concepts.md", ...guides].flatMap((path) =>
+    read(path)
+      .split("\n")
+      .filter((line) => tag.test(line))
+      .map((line) => `${path}: ${line}`),
+  );
+  assert.deepEqual(found, []);
+});
 
 suite("the reference pages", () => {
   const described = describedEntries("limits.ts", read("src/base/limits.ts"), "limits");

@@ -297,8 +297,8 @@ export class Truba implements AsyncDisposable {
    * synchronous. Resolves with the callback's result once the writes are durable.
    *
    * Rejects with EXECABORT if a condition failed and nothing was applied; the cause has the
-   * operation's `index`, `code` and `text`. Rejects with CROSSSLOT, naming the keys, if they are
-   * not on one partition.
+   * operation's `index`, `code` and `text`. In a database with several partitions, rejects with
+   * CROSSSLOT if the keys are not on one of them.
    * @example
    * await db.atomic((group) => {
    *   group.ack(task);

@@ -60,8 +60,8 @@ export interface QueueOptions<
    */
   readonly keepDead?: KeepDead | undefined;
   /**
-   * The queue that a task moves to atomically when it dies. `true` means `{name}.dead`, which is on
-   * the same partition. Default: dead tasks stay.
+   * The queue that a task moves to atomically when it dies. `true` derives a name from the
+   * queue's own. Default: dead tasks stay.
    */
   readonly deadLetter?: string | true | undefined;
   /** How long the dedup id of a push is remembered. Default 5 min. */

@@ -323,7 +323,7 @@ export interface WorkflowContext<Types extends WorkflowTypes = WorkflowTypes> {
     options: UnfinishedTaskOptions<unknown>,
   ): Promise<unknown>;
   /**
-   * Applies an atomic group exactly once, on any one partition. If the group is rejected, throws
+   * Applies an atomic group exactly once. If the group is rejected, throws
    * a TrubaError with the failed operation's code; only QUEUEFULL is retried, like a step. `record`
    * runs at once, unless the call is being replayed.
    * @example await ctx.atomic("mail", (group) => group.queue(emailQueue).push({ to: "ann" }));

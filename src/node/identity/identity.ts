@@ -112,8 +112,8 @@ export const identityDefaults = { clusterName: "Truba" } as const;
 
 /**
  * The number of partitions of a new database. With one, any names can change together. A spread
- * cluster needs several for each node, and cannot gain any while it runs: 16 partitions with three
- * replicas give four replicas to each of twelve nodes.
+ * cluster needs several for each node, and cannot gain any while it runs: with three replicas,
+ * 16 partitions still give two replicas to each of 24 nodes.
  */
 export function firstPartitionsCount({ partitions, placement }: BootstrapOptions): number {
   return partitions ?? (placement === "spread" ? 16 : 1);

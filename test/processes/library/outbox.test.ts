@@ -56,7 +56,7 @@ function drawKill(random: SeededRandom): Kill {
 }
 
 function keyOf(order: number): string {
-  return `{shop}00000000-0000-4000-8000-${String(order).padStart(12, "0")}`;
+  return `00000000-0000-4000-8000-${String(order).padStart(12, "0")}`;
 }
 
 /** Returns an empty list if the process died before it created the queue or the session kind. */
@@ -89,11 +89,10 @@ async function orderedOf(db: Truba): Promise<Set<string>> {
 async function check(directory: string): Promise<number> {
   await using db = await open(directory);
   const waiting = new Set<string>();
-  for (const text of await textsOf(db, "{shop}orders"))
+  for (const text of await textsOf(db, "orders"))
     waiting.add((JSON.parse(text) as { key: string }).key);
   const mailed = new Map<string, number>();
-  for (const text of await textsOf(db, "{shop}mails"))
-    mailed.set(text, (mailed.get(text) ?? 0) + 1);
+  for (const text of await textsOf(db, "mails")) mailed.set(text, (mailed.get(text) ?? 0) + 1);
   const ordered = await orderedOf(db);
   let done = 0;
   for (let order = 0; order < ordersCount; order++) {

@@ -112,7 +112,7 @@ const setMany: ManyCommand = {
   kind: "many",
   name: "MSET",
   usage: "key value [key value ...] [REQUEST id]",
-  help: "Set several records atomically. All keys must be on one partition.",
+  help: "Set several records atomically.",
   keys: [1, -1, 2],
   isAtomic: true,
   parse(call, index, client) {

@@ -18,7 +18,7 @@ export const transactionCommands: readonly Command[] = [
     ...facts,
     kind: "control",
     name: "MULTI",
-    help: "Start an atomic group: commands are queued until EXEC. All keys must be on one partition.",
+    help: "Start an atomic group: commands are queued until EXEC.",
     control: (_, client) => client.transactions.begin(),
   },
   {
