@@ -7,13 +7,10 @@ import type { Channel } from "../protocol/channel.ts";
 import type { AnyRequest } from "../protocol/verbs/requests.ts";
 import { verbs } from "../protocol/verbs/verbs.ts";
 import { keyIn } from "../slots/request-slot.ts";
-import { slotOfName } from "../slots/slots.ts";
+import { lastSlotKey, slotOfName } from "../slots/slots.ts";
 
 export const crossSlotRemedy =
   "put one tag in braces into all names, as in {shop}mails and {shop}user/7 (a new name is a new queue or record, so drain or copy the old one), or use a new database with one partition, which is the default unless it is spread";
-
-/** This key hashes to the last slot, which is in partition 0 only if there is no other partition. */
-const lastSlotKey = "last-15851";
 
 export class ChanceGroups {
   readonly #channel: Channel;

@@ -10,6 +10,9 @@ import { uuidTextBytes } from "../base/uuid.ts";
 /** The number of slots, which does not depend on the number of partitions. */
 export const slotsCount = 16_384;
 
+/** This key hashes to the last slot, so its place shows a client the number of partitions. */
+export const lastSlotKey = "last-15851";
+
 const openBrace = 0x7b;
 const closeBrace = 0x7d;
 

@@ -1,17 +1,29 @@
 /** In a database with one partition, any names work together. With several, they need a tag. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
+import { minLevel } from "../../src/base/feature-level.ts";
 import { session, workflow } from "../../src/index.ts";
 import { partitionOfSlot, slotOfName } from "../../src/slots/slots.ts";
 import { Gate, eventually, pluck } from "../support/checks.ts";
 import { slowSchema } from "../support/numbered-writes.ts";
-import { suiteWorld, ways } from "./ways.ts";
+import { TestNode } from "./test-node.ts";
+import { clientOf, suiteWorld, ways } from "./ways.ts";
 
-const users = ["ann", "bob", "cy", "dee", "eve", "flo", "gus", "hal", "ida", "jo"];
+const users = ["ann", "bob", "cy", "dee", "eve", "flo", "gus", "max"];
 const visit = session("visit");
 
 test("the names of these tests would lie on all of four partitions", () => {
   assert.equal(new Set(users.map((user) => partitionOfSlot(slotOfName(user), 4))).size, 4);
+});
+
+test("before the upgrade has finished, a run's group must still be its tag", async () => {
+  await using node = await TestNode.start({ partitions: 1, maxLevel: minLevel });
+  await using db = await clientOf(node, "over RESP");
+  const runs = db.workflows("pay");
+  await runs.start(1, { id: "{g}ann", group: "g" });
+  const tooNew = { code: "NOTSUPPORTED" };
+  await assert.rejects(runs.start(1, { id: "ann", group: "g" }), tooNew);
+  await assert.rejects(runs.schedules.create("daily", 1, { every: "1d", group: "g" }), tooNew);
 });
 
 for (const way of ways) {

@@ -217,6 +217,15 @@ export const runScenes: Readonly<Record<string, Scene>> = {
     log.call("workflow.turn", { ...take(log, "s"), next: "done" });
     log.call("workflow.signal", signal);
   },
+  "runs whose group is not their tag"(log) {
+    const first = begin(log, "first", { group: "é", timeoutMs: 5_000 });
+    for (const id of ["{é}2", "{x}3"]) log.call("workflow.start", { ...named(id), group: "é" });
+    log.call("schedule.create", { schedule: "s", workflow, everyMs: hourMs, group: "é" });
+    log.call("schedule.run", { schedule: "s", workflow });
+    log.call("workflow.turn", { ...first, next: "done" });
+    log.call("workflow.turn", { ...take(log, "{é}2"), next: "done" });
+    take(log, "{x}3");
+  },
   "exhausted runs in a group"(log) {
     const data = '{"name":"TrubaError","message":"503","code":"EXHAUSTED"}';
     const exhaust = (held: ReturnType<typeof take>) =>

@@ -40,6 +40,12 @@ function randomOperation(
       ...pick({}, { untilMs }),
       ...(level >= 3 && pick({}, { handled: JSON.stringify([run, named("{a}2")]), version: 2 })),
     });
+  if (level >= 6 && pick(true, false, false, false))
+    return operation("workflow.start", {
+      ...run,
+      group: pick("a", "b", "é"),
+      ...pick({}, { timeoutMs: 4_000 }),
+    });
   if (level >= 4 && pick(true, false, false, false))
     return pick(
       operation("workflow.cancel", { ...run, graceMs: pick(0, 9_000) }),
@@ -120,7 +126,7 @@ function play(seed: number, level: number): void {
 }
 
 for (const seed of byRound({ short: [1], long: [1, 2, 3] }))
-  for (const level of [2, 3, 4])
+  for (const level of [2, 3, 4, 6])
     test(`random operations keep runs, sessions and indexes consistent, level ${level}, seed ${seed}`, () =>
       play(seed, level));
 

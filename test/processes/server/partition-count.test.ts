@@ -4,15 +4,15 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { suite, test } from "node:test";
 import { type Truba, connect, open } from "../../../src/index.ts";
+import { lastSlotKey } from "../../../src/slots/slots.ts";
 import { PostgresServer, noPostgres } from "../../support/postgres/postgres-server.ts";
 import { committed } from "../../support/postgres/transactions.ts";
 import { ServerProcess, fourPartitions, notBuilt, run } from "../../support/processes/program.ts";
 import { eventually } from "../../support/checks.ts";
 import { TemporaryDirectory } from "../../support/resources.ts";
 
-/** This key hashes to the last slot. */
 async function countOf(db: Truba): Promise<number> {
-  return (await db.where("last-15851")).partition + 1;
+  return (await db.where(lastSlotKey)).partition + 1;
 }
 
 async function countAt({ address }: ServerProcess): Promise<number> {
@@ -57,20 +57,25 @@ suite("the number of partitions", { skip: notBuilt }, () => {
     }
   });
 
-  test("an import names any dead-letter queue, unless there are several partitions", async () => {
+  test("a dead letter in any queue is exported once, and imported only into one partition", async () => {
     using place = new TemporaryDirectory();
     const [source, file] = [join(place.path, "source"), join(place.path, "export.jsonl")];
     {
       await using db = await open(source);
       await db.queue("failed").create();
-      await db.queue("jobs", { deadLetter: "failed" }).create();
+      const jobs = db.queue("jobs", { deadLetter: "failed" });
+      await jobs.create();
+      await jobs.push("x");
+      await (await jobs.pop())?.nack({ dead: true });
     }
     writeFileSync(file, (await run(["export", "-", "--data", source])).stdout);
     await using single = await ServerProcess.start();
     const accepted = await run(["import", file, "--address", single.address]);
     assert.equal(accepted.code, 0, accepted.stderr);
     await using db = await connect(single.address);
-    assert.equal((await db.queue("jobs").stats()).deadLetter, "failed");
+    const { deadLetter, deadLetters } = await db.queue("jobs").stats();
+    const { waiting } = await db.queue("failed").count();
+    assert.deepEqual([deadLetter, deadLetters, waiting], ["failed", 1, 1]);
     await using several = await ServerProcess.start({ flags: fourPartitions });
     const refused = await run(["import", file, "--address", several.address]);
     assert.notEqual(refused.code, 0);

@@ -1,11 +1,12 @@
 /** Reads a database as the lines of an export. */
 import { isUtf8 } from "node:buffer";
+import { must } from "../../../base/assert.ts";
 import { errorText, hasCode } from "../../../base/errors.ts";
 import { limits } from "../../../base/limits.ts";
 import { isBytes } from "../../../base/realm.ts";
 import type { QueueStats } from "../../../protocol/results/queue-results.ts";
 import type { PeekedTask, RequestOf } from "../../../protocol/verbs/requests.ts";
-import { slotOfName } from "../../../slots/slots.ts";
+import { lastSlotKey, partitionOfSlot, slotOfName } from "../../../slots/slots.ts";
 import type { NodeClient } from "../../library-client.ts";
 import { type Line, type LineType, shownBytes } from "./export-format.ts";
 import {
@@ -40,6 +41,10 @@ async function* queueLines(source: Source): Lines {
   const { caller, wants } = source;
   const queues: QueueStats[] = [];
   for await (const stats of queuesOf(caller)) queues.push(stats);
+  const last = await caller.read((call) => must(caller.channel.where?.(lastSlotKey, call)), {});
+  // Each partition numbers its own tasks, and has a queue together with its dead letters.
+  const taskId = (queue: string, { task }: PeekedTask): string =>
+    `${partitionOfSlot(slotOfName(queue), last.partition + 1)} ${task}`;
   // A dead letter appears in two queues. It is exported with the one in which it has died.
   const letters = new Set<string>();
   for (const stats of queues) {
@@ -65,11 +70,6 @@ async function* queueLines(source: Source): Lines {
 /** A queue knows the time of death only for the tasks that it has kept. */
 function isLetter({ deadLetters }: QueueStats, { state, endedAtMs }: PeekedTask): boolean {
   return deadLetters !== undefined && state === "dead" && endedAtMs === undefined;
-}
-
-/** Each partition numbers its own tasks. A queue shares its slot with its dead-letter queue. */
-function taskId(queue: string, { task }: PeekedTask): string {
-  return `${slotOfName(queue)} ${task}`;
 }
 
 async function* scheduleLines(
