@@ -1,4 +1,4 @@
-/** Atomic groups and moves whose names have no common tag. */
+/** Atomic groups whose names have no common tag. */
 import assert from "node:assert/strict";
 import { suite, test, type TestContext } from "node:test";
 import { HttpChannel } from "../../src/client/http/http-channel.ts";
@@ -6,7 +6,7 @@ import { open, type Truba, type WorkflowContext } from "../../src/index.ts";
 import { until } from "../support/checks.ts";
 import { ways, world } from "./ways.ts";
 
-const remedies = /one tag in braces.*partitions: 1/;
+const remedies = /one tag in braces.*new database with one partition/;
 
 function warningsOf(t: TestContext): string[] {
   const warnings: string[] = [];
@@ -34,7 +34,7 @@ suite("an atomic group without a common tag", () => {
   for (const way of ways)
     test(`warns once when it succeeds by chance, and names the remedies of CROSSSLOT, ${way}`, async (t) => {
       const warnings = warningsOf(t);
-      await using here = await world(way);
+      await using here = await world(way, { partitions: 4 });
       assert.deepEqual([await signUp(here.db, "{shop}"), warnings], [[], []]);
       const errors = await signUp(here.db, "");
       assert.ok(errors.length > 0 && errors.length < 19);
@@ -53,7 +53,7 @@ suite("an atomic group without a common tag", () => {
   });
 
   test("asks for the partitions only once, even if a proxy refuses that", async (t) => {
-    await using here = await world("over HTTP");
+    await using here = await world("over HTTP", { partitions: 4 });
     const asking = t.mock.method(HttpChannel.prototype, "where", () => Promise.reject(new Error()));
     await assert.rejects(signUp(here.db, ""));
     // The other call is that of signUp itself.
@@ -62,14 +62,14 @@ suite("an atomic group without a common tag", () => {
 
   test("does not warn with one partition", async (t) => {
     const warnings = warningsOf(t);
-    await using db = await open({ memory: true, partitions: 1 });
+    await using db = await open({ memory: true });
     assert.deepEqual([await signUp(db, ""), warnings], [[], []]);
   });
 
   for (const isMap of [false, true])
     test(`warns in a workflow, but only of the program's own names; in a map: ${isMap}`, async (t) => {
       const warnings = warningsOf(t);
-      await using here = await world("in process");
+      await using here = await world("in process", { partitions: 4 });
       const flows = here.db.workflows("sign-up");
       flows.work(async (ctx, tag: string) => {
         const write = (scope: WorkflowContext, user: number) =>
@@ -92,26 +92,4 @@ suite("an atomic group without a common tag", () => {
       assert.equal(warnings.length, 1);
       assert.match(String(warnings[0]), /by chance: "user:\d" and "latest"/);
     });
-});
-
-suite("queues without a common tag", () => {
-  test("with one partition, a task moves between them, but a dead-letter queue needs the tag", async () => {
-    await using db = await open({ memory: true, partitions: 1 });
-    const [slow, urgent] = [db.queue("slow"), db.queue("urgent")];
-    await Promise.all([slow.create(), urgent.create()]);
-    await slow.push("report", { key: "k" });
-    await slow.move({ key: "k" }, { to: "urgent" });
-    assert.deepEqual([await slow.pop(), (await urgent.pop())?.text()], [undefined, "report"]);
-    await assert.rejects(slow.alter({ deadLetter: "urgent" }), /same \{tag\}/);
-  });
-
-  test("with several partitions, a move is refused even if they share one", async () => {
-    await using db = await open({ memory: true, partitions: 2 });
-    const { task } = await db.queue("default").push("report");
-    for (const to of ["a", "b", "c", "d", "e"]) {
-      await db.queue(to).create();
-      const refusal = { code: "CROSSSLOT", message: /same \{tag\}.*partitions 1/ };
-      await assert.rejects(db.queue("default").move(task, { to }), refusal);
-    }
-  });
 });
