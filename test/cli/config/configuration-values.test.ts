@@ -18,10 +18,10 @@ suite("configuration values", () => {
   });
 
   test("an empty variable is ignored unless its option is a path", () => {
-    const environment = { TRUBA_NAME: "", TRUBA_PARTITIONS: " ", TRUBA_HTTP_ORIGINS: '""' };
+    const environment = { TRUBA_NAME: "", TRUBA_CLUSTER_NAME: " ", TRUBA_HTTP_ORIGINS: '""' };
     const { values, sources } = load({ environment });
-    assert.equal(values?.partitions, 4);
-    assert.equal(sources.get("partitions"), "default");
+    assert.equal(values?.clusterName, "Truba");
+    assert.equal(sources.get("clusterName"), "default");
     for (const variable of ["TRUBA_DATA", "TRUBA_TLS_CERT", "TRUBA_CONFIG"])
       refuses({ environment: { [variable]: "" } }, /is empty; it must be a path/);
     refuses({ flags: { name: "" } }, /name is empty/);

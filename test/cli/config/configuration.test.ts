@@ -30,7 +30,7 @@ suite("configuration", () => {
       httpOrigins: undefined,
       replicationFactor: undefined,
       placement: undefined,
-      partitions: 4,
+      partitions: undefined,
       clusterName: "Truba",
       name: undefined,
       diskReserveBytes: undefined,
@@ -58,7 +58,7 @@ suite("configuration", () => {
       walSegmentBytes: 67_108_864,
       requestIdsBytes: 536_870_912,
     });
-    assert.equal(sources.get("partitions"), "default");
+    assert.equal(sources.get("clusterName"), "default");
   });
 
   test("precedence is flags, then the environment, then the file, then the defaults", () => {

@@ -53,8 +53,13 @@ function aimed(line: string, { address }: DeployedNode): string {
   return line.replace("chown -R truba:", `chown -R ${userInfo().uid}`);
 }
 
-async function withOrder(count = 3): Promise<Deployment> {
-  const deployment = await Deployment.install(systemdNodes(count));
+async function withOrder(count = 3, variables = {}): Promise<Deployment> {
+  const deployment = await Deployment.install(
+    systemdNodes(count).map((plan) => ({
+      ...plan,
+      environment: { ...plan.environment, ...variables },
+    })),
+  );
   try {
     await deployment.start(deployment.nodes.slice(0, 3));
     await using db = await deployment.node(0).connect();
@@ -68,7 +73,10 @@ async function withOrder(count = 3): Promise<Deployment> {
 
 suite("the runbook", { skip: notBuilt || missing("openssl", "curl") }, () => {
   test("the runbook repairs a node that is down, wiped or damaged, and removes a member", async () => {
-    await using deployment = await withOrder(4);
+    await using deployment = await withOrder(4, {
+      TRUBA_PLACEMENT: "spread",
+      TRUBA_PARTITIONS: "4",
+    });
     const [node, added] = [deployment.node(0), deployment.node(3)];
     const run = (title: string) => follow(deployment, node, title);
     await node.stop("SIGKILL");
