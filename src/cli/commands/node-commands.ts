@@ -4,12 +4,14 @@ import { itemsIn, responseIn } from "../../client/resp/resp-responses.ts";
 import type { Heartbeat, KeyPlace, ListedNode } from "../../protocol/heartbeat.ts";
 import { saysUnknownCommand } from "../../protocol/matched-texts.ts";
 import { RespError, type RespReply } from "../../protocol/resp/resp-reply.ts";
+import { capacityAdvice } from "../../server/status/placement-status.ts";
 import { factorWarning } from "../../server/status/voter-warnings.ts";
 import { badUsage, CommandFailure } from "../command-failure.ts";
 import { cellText, jsonLine } from "../output.ts";
 import { accessErrorHint } from "../connection-options.ts";
 import type { NodeFlags } from "../connection-flags.ts";
 import { askNode } from "../node-link.ts";
+import { partitionsCommand, partitionsCountIn } from "../partitions-count.ts";
 
 /** Sends a command and returns its RESP3 reply. Throws CommandFailure for an error or no reply. */
 export async function replyTo(command: readonly string[], flags: NodeFlags): Promise<RespReply> {
@@ -61,12 +63,17 @@ export async function runSet(setting: string, value: string, options: NodeFlags)
     const text = `${shown(setting)} cannot be changed while a node runs; only ${changeable.join(" and ")} can`;
     throw badUsage(text);
   }
-  const commands = [["CONFIG", "SET", setting, value], ["HEARTBEAT"], ["TRUBA.NODES"]];
+  const commands = [
+    ["CONFIG", "SET", setting, value],
+    ["HEARTBEAT"],
+    ["TRUBA.NODES"],
+    partitionsCommand,
+  ];
   const replies = await askNode(options, commands);
   const refusal = replies.find((reply) => reply instanceof RespError);
   if (refusal !== undefined) throw failureOf(refusal, options);
   process.stdout.write(`${setting} is now ${value}\n`);
-  const [, heartbeat = null, members] = replies;
+  const [, heartbeat = null, members, last = null] = replies;
   const { replicationFactor, placement } = responseIn(heartbeat) as Heartbeat;
   const membersCount = itemsIn(members).length;
   // The heartbeat of a node with no replica of partition 0 may not show the change yet.
@@ -74,4 +81,12 @@ export async function runSet(setting: string, value: string, options: NodeFlags)
   const isSpread = setting === "placement" ? value === "spread" : placement !== undefined;
   const warning = factorWarning(factor, membersCount, isSpread ? "spread" : "full");
   if (warning !== undefined) process.stderr.write(`truba: warning: ${warning}\n`);
+  if (setting !== "placement" || !isSpread) return;
+  const advice = capacityAdvice({
+    placement: "spread",
+    replicationFactor,
+    nodesCount: membersCount,
+    partitionsCount: partitionsCountIn(last),
+  });
+  if (advice !== undefined) process.stdout.write(`Advice: ${advice}\n`);
 }

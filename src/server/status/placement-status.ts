@@ -6,6 +6,9 @@ import { partitionsText } from "../../cluster/roster/list-text.ts";
 import { isLeading, problemsText, stateOf } from "../../cluster/roster/partition-state.ts";
 import type { PlacementStatus, ReplicaStatus } from "../../protocol/cluster-status.ts";
 
+/** Each further increase needs another restore, so the advice leaves room to grow. */
+const advisedMinCount = 16;
+
 type Cluster = Pick<ClusterView, "placement" | "replicationFactor" | "nodes" | "database">;
 
 export function placementStatus(
@@ -44,23 +47,41 @@ export function partitionWarnings(cluster: Cluster, places: readonly PartitionPl
   });
 }
 
-/** Advice on increasing the capacity of a cluster that has more nodes than replicas, if any. */
+/** Advice on increasing the capacity of a cluster, if any. */
 export function placementAdvice(cluster: Cluster, partitionsCount: number): string | undefined {
   if (cluster.database !== undefined) return undefined;
+  const { placement, replicationFactor } = cluster;
   const nodesCount = cluster.nodes().filter(({ removal }) => removal === undefined).length;
-  const replicasCount = cluster.replicationFactor | 1;
-  if (nodesCount <= replicasCount) return undefined;
-  if (cluster.placement === "full") {
-    // With one replica for each partition, spreading would delete the only spare data.
-    if (replicasCount === 1) return undefined;
-    return `each of the ${nodesCount} nodes holds all data; "truba set placement spread" keeps ${replicasCount} replicas of each partition, so that adding nodes adds capacity`;
-  }
+  return capacityAdvice({ placement, replicationFactor, nodesCount, partitionsCount });
+}
+
+interface ClusterShape extends Pick<Cluster, "placement" | "replicationFactor"> {
+  readonly nodesCount: number;
+  readonly partitionsCount: number;
+}
+
+export function capacityAdvice(shape: ClusterShape): string | undefined {
+  const { nodesCount, partitionsCount } = shape;
+  const isSpread = shape.placement === "spread";
+  const replicasCount = shape.replicationFactor | 1;
+  // Whoever spreads a single partition expects capacity, however few nodes there are so far.
+  if (nodesCount <= replicasCount && !(isSpread && partitionsCount === 1)) return undefined;
+  // With one replica for each partition, spreading would delete the only spare data.
+  if (!isSpread && replicasCount === 1) return undefined;
   const perNode = (partitions: number): number => (partitions * replicasCount) / nodesCount;
-  if (perNode(partitionsCount) >= 2) return undefined;
+  const full = `each of the ${nodesCount} nodes holds all data`;
+  if (!isSpread && Math.ceil(perNode(partitionsCount)) < partitionsCount)
+    return `${full}; "truba set placement spread" keeps ${replicasCount} replicas of each partition, so that adding nodes adds capacity`;
+  if (isSpread && partitionsCount > 1 && perNode(partitionsCount) >= 2) return undefined;
   let advised = partitionsCount;
-  while (perNode(advised) < 4 && 2 * advised <= limits.partitionsMaxCount) advised *= 2;
-  const subject = partitionsCount === 1 ? "1 partition is" : `${partitionsCount} partitions are`;
-  return `${subject} too few for ${nodesCount} nodes; to use all of them, restore a backup with "truba restore --partitions ${advised}"`;
+  const isEnough = (): boolean => advised >= advisedMinCount && perNode(advised) >= 4;
+  while (!isEnough() && 2 * advised <= limits.partitionsMaxCount) advised *= 2;
+  const cause =
+    partitionsCount === 1
+      ? "the database has one partition, so neither more nodes nor the placement spread add capacity; for that,"
+      : `${partitionsCount} partitions are too few for ${nodesCount} nodes; to use all of them,`;
+  const then = isSpread ? "" : ', and run "truba set placement spread" in the new cluster';
+  return `${cause} restore a backup with "truba restore --partitions ${advised}"${then}`;
 }
 
 function replicaStatus({

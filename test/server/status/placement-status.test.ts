@@ -113,9 +113,22 @@ suite("placement advice", () => {
     assert.equal(fullAdvice(4, 1), "none", "at factor 1 the followers hold the only spare data");
   });
 
+  test("spread placement is not suggested if a node would still hold every partition", () => {
+    const then = /"truba restore --partitions 16", and run "truba set placement spread" in the new/;
+    for (const partitions of [1, 2]) assert.match(fullAdvice(5, 3, partitions), then);
+    assert.match(fullAdvice(5, 3, 1), /^the database has one partition, so neither more nodes nor/);
+    assert.match(fullAdvice(6, 3, 2), /so that adding nodes adds capacity$/);
+    assert.equal(fullAdvice(3, 3, 1), "none");
+  });
+
+  test("a spread cluster of any size is told that one partition adds no capacity", () => {
+    for (const nodes of [1, 3, 5])
+      assert.match(spreadAdvice(nodes, 1), /^the database has one partition.* --partitions 16"$/);
+  });
+
   test("a multiple of the partition count is suggested when a node has fewer than two replicas", () => {
     assert.deepEqual(
-      [spreadAdvice(6, 4), spreadAdvice(3, 1), spreadAdvice(24, 16)],
+      [spreadAdvice(6, 4), spreadAdvice(3, 2), spreadAdvice(24, 16)],
       ["none", "none", "none"],
     );
     assert.match(spreadAdvice(7, 4), /^4 partitions are too few for 7 nodes.* --partitions 16"$/);
@@ -123,8 +136,8 @@ suite("placement advice", () => {
   });
 });
 
-function fullAdvice(nodes: number, factor: number): string {
-  return placementAdvice(clusterOf(nodes, factor, "full"), 4) ?? "none";
+function fullAdvice(nodes: number, factor: number, partitions = 4): string {
+  return placementAdvice(clusterOf(nodes, factor, "full"), partitions) ?? "none";
 }
 
 function spreadAdvice(nodes: number, partitions: number): string {

@@ -1,13 +1,13 @@
 /** Reads a database as the lines of an export. */
 import { isUtf8 } from "node:buffer";
-import { must } from "../../../base/assert.ts";
 import { errorText, hasCode } from "../../../base/errors.ts";
 import { limits } from "../../../base/limits.ts";
 import { isBytes } from "../../../base/realm.ts";
 import type { QueueStats } from "../../../protocol/results/queue-results.ts";
 import type { PeekedTask, RequestOf } from "../../../protocol/verbs/requests.ts";
-import { lastSlotKey, partitionOfSlot, slotOfName } from "../../../slots/slots.ts";
+import { partitionOfSlot, slotOfName } from "../../../slots/slots.ts";
 import type { NodeClient } from "../../library-client.ts";
+import { partitionsCommand, partitionsCountIn } from "../../partitions-count.ts";
 import { type Line, type LineType, shownBytes } from "./export-format.ts";
 import {
   documentsOf,
@@ -41,10 +41,10 @@ async function* queueLines(source: Source): Lines {
   const { caller, wants } = source;
   const queues: QueueStats[] = [];
   for await (const stats of queuesOf(caller)) queues.push(stats);
-  const last = await caller.read((call) => must(caller.channel.where?.(lastSlotKey, call)), {});
+  const partitionsCount = partitionsCountIn(await source.command(partitionsCommand));
   // Each partition numbers its own tasks, and has a queue together with its dead letters.
   const taskId = (queue: string, { task }: PeekedTask): string =>
-    `${partitionOfSlot(slotOfName(queue), last.partition + 1)} ${task}`;
+    `${partitionOfSlot(slotOfName(queue), partitionsCount)} ${task}`;
   // A dead letter appears in two queues. It is exported with the one in which it has died.
   const letters = new Set<string>();
   for (const stats of queues) {
