@@ -130,7 +130,7 @@ export const slowUnitFiles = filesOf(`
   node/archive/outage node/archive/reading/restore-point node/archive/reading/start-restore
   node/archive/timed-backups node/archive/writers node/backup/backup-reader node/backup/recover
   node/backup/recover-damage node/backup/restore node/backup/restored-members node/backup/split
-  node/backup/spread-backup node/crash-points node/damage-table node/database/database-checkpoints
+  node/backup/spread-backup node/backup/untagged-names node/crash-points node/damage-table node/database/database-checkpoints
   node/disk-outage node/install node/large-writes node/last-reserve node/linear-cost
   node/memory-limit node/node-crash node/replicated node/retired node/routing/forwarding
   node/routing/gateway-work node/shared-limits node/sliced-start partition/equals

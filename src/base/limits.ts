@@ -1133,6 +1133,10 @@ export const limits = {
   // Backups (internal)
   /** How many queues or kinds with missing values are printed, and how many items of each. */
   backupLackingShownMaxCount: 20,
+  /** A restore into more partitions prints this many names of each kind that lacks a tag. */
+  splitShownMaxCount: 20,
+  /** Of records it prints only a few examples. */
+  splitShownRecordsCount: 5,
   /** One scan of a partition finds the items of this many missing values. */
   backupLackingBatchCount: 500_000,
   /** Maximum file data in one backup record. */

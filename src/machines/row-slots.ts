@@ -1,6 +1,7 @@
 /**
  * Maps rows to slots, for a restore into more partitions. Rows that one operation may change
- * together must have the same slot: for example a queue, its dead-letter queue and its schedules.
+ * together must have the same slot: for example a queue and its schedules. A database with one
+ * partition also accepts relations between slots. Each is a {@link Tie}, and prevents that restore.
  */
 import type { Table } from "../state/table.ts";
 
@@ -17,6 +18,28 @@ export interface TableSlots {
   readonly holdsSettings?: boolean;
   readonly slotOf: (address: number) => RowSlot;
 }
+
+/** A stored relation between names of different slots, which a split would break. */
+export type Tie =
+  | { readonly type: "deadLetter"; readonly queue: string; readonly deadLetter: string }
+  /** `holder` has dead letters that `queue` can revive. */
+  | { readonly type: "letters"; readonly queue: string; readonly holder: string }
+  /** A run looks for its task in the slot of the queue to which it has pushed it. */
+  | { readonly type: "movedTask"; readonly queue: string; readonly task: number }
+  | {
+      readonly type: "run" | "start";
+      readonly workflow: string;
+      readonly id: string;
+      readonly group: string;
+    }
+  | {
+      readonly type: "schedule";
+      readonly workflow: string;
+      readonly schedule: string;
+      readonly group: string;
+    };
+
+export type TieVisitor = (tie: Tie) => void;
 
 /** The slot of the queue, task or session that has this number. */
 export type SlotByNumber = (number: number) => RowSlot;

@@ -40,7 +40,7 @@ import {
 import { PressureMachine } from "./pressure.ts";
 import { QueueMachine } from "./queues/queues.ts";
 import { RecordMachine } from "./records/records.ts";
-import type { TableSlots } from "./row-slots.ts";
+import type { TableSlots, TieVisitor } from "./row-slots.ts";
 import { supports } from "./rule-levels.ts";
 import { ScheduleMachine } from "./schedules/schedules.ts";
 import { SessionMachine } from "./sessions/sessions.ts";
@@ -244,6 +244,11 @@ export class MachineStack {
   /** For a restore into more partitions: the slots of the rows of every table. */
   rowSlots(): TableSlots[] {
     return [this.once, ...this.#machines].flatMap((owner) => owner.rowSlots());
+  }
+
+  /** Visits what such a restore would break. */
+  eachTie(visit: TieVisitor): void {
+    for (const machine of [this.queues, this.workflows, this.schedules]) machine.eachTie(visit);
   }
 
   #applyNew(operation: OperationReader, moment: Moment): Outcome {

@@ -4,11 +4,20 @@
  */
 import { limits } from "../base/limits.ts";
 
-/** The key's tag, or else a tag that maps to the key's slot; `undefined` if it cannot be one. */
-export function tagOfKey(key: string): string | undefined {
+export function hasTag(key: string): boolean {
+  return writtenTag(key) !== undefined;
+}
+
+function writtenTag(key: string): string | undefined {
   const open = key.indexOf("{");
   const close = open < 0 ? -1 : key.indexOf("}", open);
-  if (close > open + 1) return key.slice(open + 1, close);
+  return close > open + 1 ? key.slice(open + 1, close) : undefined;
+}
+
+/** The key's tag, or else a tag that maps to the key's slot; `undefined` if it cannot be one. */
+export function tagOfKey(key: string): string | undefined {
+  const tag = writtenTag(key);
+  if (tag !== undefined) return tag;
   // A key without a tag is hashed as a whole, so the key itself works as a tag for its slot.
   return key.includes("}") || key.length > limits.tagMaxBytes ? undefined : key;
 }

@@ -18,7 +18,7 @@ import type { MachineContext } from "../notices.ts";
 import { type OperationReader, operationCodes, type CodeOf, codesOf } from "../operation.ts";
 import { type Holder, type Owner, type Release, detached, reservationFor } from "../owner.ts";
 import type { Outcome } from "../outcome.ts";
-import type { TableSlots } from "../row-slots.ts";
+import type { TableSlots, TieVisitor } from "../row-slots.ts";
 import { HealthCheck, healthOfEmpty, isUnattended } from "./health/queue-health.ts";
 import type { QueueMeter } from "./health/queue-meter.ts";
 import { dead, leased, waiting } from "./rows/delivery-row.ts";
@@ -34,7 +34,7 @@ import { alterQueue, createQueue, deleteQueue, pauseQueue } from "./operations/q
 import { QueueDashboard } from "./queue-dashboard.ts";
 import { QueueReader, type QueueReadVerb } from "./queue-read.ts";
 import { type QueueRanking, rankQueues } from "./queue-search.ts";
-import { queueRowSlots } from "./queue-slots.ts";
+import { eachQueueTie, queueRowSlots } from "./queue-slots.ts";
 import { type QueueTotals, QueueTables } from "./queue-tables.ts";
 import { reviveFoundTasks, reviveTasks } from "./operations/revive.ts";
 import { checkForRun, giveUpTask, pushForRun, stopForRun } from "./operations/run-tasks.ts";
@@ -290,6 +290,10 @@ export class QueueMachine implements TimedMachine, Holder {
 
   rowSlots(): TableSlots[] {
     return queueRowSlots(this.#tables);
+  }
+
+  eachTie(visit: TieVisitor): void {
+    eachQueueTie(this.#tables, visit);
   }
 
   namesByNumber(): Map<number, string> {

@@ -127,6 +127,10 @@ export class RecordMachine implements TimedMachine {
     yield* this.#table.eachInSteps((address) => this.#trackExpiry(address, true));
   }
 
+  eachKey(visit: (key: Buffer) => void): void {
+    this.#table.each((address) => visit(this.key(address)));
+  }
+
   rowSlots(): TableSlots[] {
     return [{ table: this.#table, slotOf: (address) => slotOf(this.key(address)) }];
   }

@@ -27,7 +27,7 @@ import { type ErrorOutcome, type Outcome, done, errorOutcome } from "../outcome.
 import { detached } from "../owner.ts";
 import { queueOperation } from "../queues/queue-operation.ts";
 import type { QueueMachine } from "../queues/queues.ts";
-import type { TableSlots } from "../row-slots.ts";
+import type { TableSlots, TieVisitor } from "../row-slots.ts";
 import { supports } from "../rule-levels.ts";
 import { sessionIdText } from "../sessions/session-id.ts";
 import type { SessionMachine } from "../sessions/sessions.ts";
@@ -97,6 +97,15 @@ export class ScheduleMachine implements Machine {
 
   rowSlots(): TableSlots[] {
     return [this.table.slots()];
+  }
+
+  eachTie(visit: TieVisitor): void {
+    for (const key of this.table.keys) {
+      const row = must(this.table.get(Buffer.from(key, "latin1")));
+      const group = ownGroupOf(row);
+      if (group !== undefined)
+        visit({ type: "schedule", workflow: must(row.workflow), schedule: row.schedule, group });
+    }
   }
 
   /**

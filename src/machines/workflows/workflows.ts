@@ -6,13 +6,13 @@
  */
 import { must } from "../../base/assert.ts";
 import type { Steps } from "../../base/time/steps.ts";
-import type { DeliveredRun } from "../../protocol/verbs/workflow-fields.ts";
+import { type DeliveredRun, isFinished } from "../../protocol/verbs/workflow-fields.ts";
 import type { State } from "../../state/state.ts";
 import type { Moment, TimedMachine } from "../machine.ts";
 import { type OperationReader, operationCodes, type CodeOf, codesOf } from "../operation.ts";
 import { type ErrorOutcome, type Outcome, done } from "../outcome.ts";
 import { readReplyAddress } from "../reply-address.ts";
-import type { TableSlots } from "../row-slots.ts";
+import type { TableSlots, TieVisitor } from "../row-slots.ts";
 import type { RunLayer } from "../sessions/session-read.ts";
 import { fenced, noSession } from "../sessions/session-errors.ts";
 import type { HeldId, SessionId } from "../sessions/session-id.ts";
@@ -29,7 +29,7 @@ import { questionLayout, questionNameLayout } from "./questions/ask-operation.ts
 import { QuestionRows } from "./questions/question-rows.ts";
 import { Receipts } from "./receipts.ts";
 import { retryOnlyLayout } from "./retry/retry-operation.ts";
-import { checkTasks } from "./run-calls.ts";
+import { checkTasks, eventsOf } from "./run-calls.ts";
 import { RunEvents } from "./run-events.ts";
 import { RunGroups } from "./run-groups.ts";
 import { RunIndex } from "./run-index.ts";
@@ -39,7 +39,7 @@ import { RunOutput } from "./run-output.ts";
 import { RunReads } from "./run-reads.ts";
 import { type RunName, noRun } from "./run-errors.ts";
 import { type OutputOwner, RunRows } from "./run-row.ts";
-import { type RunTables, findRun, hasFeature } from "./run-tables.ts";
+import { type RunTables, findRun, hasFeature, nameOf } from "./run-tables.ts";
 import {
   type Start,
   definitionLayout,
@@ -221,6 +221,29 @@ export class WorkflowMachine implements TimedMachine, RunLayer {
       this.receipts.slots(),
       this.questions.slots(),
     ];
+  }
+
+  /** A failed run returns to its group when it is retried. A finished one never does. */
+  eachTie(visit: TieVisitor): void {
+    const { runs } = this.#tables;
+    runs.each((address) => {
+      const run = runs.read(address);
+      if (run.group !== undefined && !isFinished(run))
+        visit({ type: "run", ...nameOf(this.#tables, run), group: run.group });
+    });
+  }
+
+  /** The workflows with an unfinished run that has called `ctx.atomic`. No history has its names. */
+  withAtomicCalls(): string[] {
+    const { runs, workflows } = this.#tables;
+    const kinds = new Set<number>();
+    runs.each((address) => {
+      const run = runs.read(address);
+      if (isFinished(run) || kinds.has(run.kind)) return;
+      if (eventsOf(this.#tables, run)?.some((event) => "type" in event && event.type === "atomic"))
+        kinds.add(run.kind);
+    });
+    return Array.from(kinds, (kind) => workflows.nameOf(kind));
   }
 
   get outcomesBytes(): number {

@@ -36,7 +36,7 @@ import { type BackupSource, type Survivor, survivingBackup, survivingFolder } fr
 
 export interface RecoverOptions extends Pick<
   RestoreOptions,
-  "bump" | "partitions" | "members" | "onProgress" | "beforeFinish"
+  "bump" | "partitions" | "members" | "onProgress" | "beforeFinish" | "onUntagged"
 > {
   readonly folder: StoppedDirectory;
   /** The data directories of other survivors. */

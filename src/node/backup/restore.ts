@@ -41,6 +41,7 @@ import {
   splitPartition,
 } from "./split.ts";
 import { type BackupInput, type Unpacked, unpackBackup } from "./unpacking.ts";
+import { UntaggedNames } from "./untagged-names.ts";
 
 export interface RestoreOptions extends BackupInput {
   /** Must be empty and locked by the caller. */
@@ -63,6 +64,8 @@ export interface RestoreOptions extends BackupInput {
    */
   readonly contentId?: string | undefined;
   readonly withoutDocuments?: boolean | undefined;
+  /** Receives the list of what lacks a tag, before a split is completed or refused. */
+  readonly onUntagged?: ((text: string) => void) | undefined;
 }
 
 export interface Restored extends Unpacked {
@@ -74,9 +77,10 @@ export interface Restored extends Unpacked {
 }
 
 /**
- * Rejects with TrubaError BADVALUE if `bump`, `partitions` or `members` is invalid, or with an
- * error of `unpackBackup` or `DatabaseImport`. The caller must then empty the directory, except
- * after UNKNOWNOUTCOME, when the database may have committed the restore.
+ * Rejects with TrubaError BADVALUE if `bump`, `partitions` or `members` is invalid, with CROSSSLOT
+ * if more partitions would separate related data, or with an error of `unpackBackup` or
+ * `DatabaseImport`. The caller must then empty the directory, except after UNKNOWNOUTCOME, when the
+ * database may have committed the restore.
  */
 export async function restoreBackup(
   environment: Environment,
@@ -129,6 +133,16 @@ async function restore(
     await partition.write({ term, token: token.toString("hex"), installed: 1 });
     kept++;
   };
+  const isUnpacked = (parent: number): boolean => childrenOf(parent, counts).some(isKept);
+  const untagged = new UntaggedNames();
+  // Only a backup with one partition has ties, so a refusal lists all, and precedes every write.
+  const checkTags = ({ id, stack }: OfflinePartition): void => {
+    untagged.addPartition(stack);
+    const later = Array.from({ length: counts.from - id - 1 }, (_, at) => id + at + 1);
+    if (untagged.hasTies || !later.some(isUnpacked))
+      options.onUntagged?.(untagged.notice(counts.to));
+    untagged.mustHaveNoTies(counts.to);
+  };
   const skipsDocuments = members !== undefined && members.name !== documentHolder(members);
   const summary = await unpackBackup(environment, {
     ...options,
@@ -145,13 +159,16 @@ async function restore(
       made = { ...fresh, ...(share?.identity(random, fresh.nodeId) ?? placed) };
       await beginRestore(files, directory, made);
     },
-    // A database has one inbox for all partitions.
-    inbox: (rows) => inbox.add(rows, database === undefined ? counts.to : 1),
+    inbox(rows) {
+      // With several partitions such a row was invalid already.
+      if (counts.from === 1 && counts.to > 1) untagged.addInbox(rows);
+      // A database has one inbox for all partitions.
+      return inbox.add(rows, database === undefined ? counts.to : 1);
+    },
     directoryOf: (parent) =>
-      childrenOf(parent, counts).some(isKept)
-        ? parentDirectory(directory, parent, counts)
-        : undefined,
+      isUnpacked(parent) ? parentDirectory(directory, parent, counts) : undefined,
     async partition(partition) {
+      if (counts.to > counts.from) checkTags(partition);
       hasThreshold ||= partition.stack.values.minBytes < Infinity;
       partition.detach(restoredNumber(environment, partition, bump));
       if (counts.to === counts.from) await write(partition);

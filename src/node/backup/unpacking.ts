@@ -224,7 +224,8 @@ async function documentWriter(
 
 /** Whether to report the error as damage. Altered data with valid checksums can cause any error. */
 export function indicatesDamage(error: unknown): boolean {
-  if (error instanceof TrubaError) return !["DATAVERSION", "BADVALUE"].includes(error.code);
+  if (error instanceof TrubaError)
+    return !["DATAVERSION", "BADVALUE", "CROSSSLOT"].includes(error.code);
   return !/^E[A-Z]+$/.test(systemErrorCode(error) ?? "");
 }
 

@@ -18,6 +18,7 @@ import { shown } from "../../base/shown-value.ts";
 import type { InboxPush } from "../../log/database/inbox.ts";
 import { type Operation, levelOfOperation } from "../../machines/operation.ts";
 import { detached } from "../../machines/owner.ts";
+import { checkedStart } from "../../machines/workflows/workflow-operation.ts";
 import { checked } from "../../protocol/verbs/request-check.ts";
 import type { AnyRequest, RequestOf } from "../../protocol/verbs/requests.ts";
 import { operationOf } from "../requests/request-operation.ts";
@@ -96,6 +97,21 @@ export function operationOfPush(push: InboxPush, log: LogFacts): Operation {
   } catch (cause) {
     if (cause instanceof TrubaError) throw cause;
     throw new TrubaError("BADVALUE", `the row is malformed: ${errorText(cause)}`, { cause });
+  }
+}
+
+/** The run that a valid row starts in a group, unless that group is the run's tag. */
+export function ownGroupStartOf(
+  push: InboxPush,
+): Record<"workflow" | "id" | "group", string> | undefined {
+  if (requestVerbs.get(push.verb) !== "workflow.start") return undefined;
+  try {
+    const request = requestOf(push).request as RequestOf<"workflow.start">;
+    const { workflow, id, group } = checkedStart(request, "");
+    return id === undefined || group === undefined ? undefined : { workflow, id, group };
+  } catch {
+    // A malformed row starts no run.
+    return undefined;
   }
 }
 

@@ -34,11 +34,16 @@ function checkMove(queue: string, to: string): void {
   );
 }
 
-function checkDeadLetter(queue: string, deadLetter: string): void {
-  if (slotOfName(deadLetter) === slotOfName(queue)) return;
-  const good = [`${queue}.dead`, `{${queue}}.dead`].find(
+/** A name in the queue's slot for its dead-letter queue, if an obvious one is valid. */
+export function deadLetterNameFor(queue: string): string | undefined {
+  return [`${queue}.dead`, `{${queue}}.dead`].find(
     (name) => queueNamePattern.test(name) && slotOfName(name) === slotOfName(queue),
   );
+}
+
+function checkDeadLetter(queue: string, deadLetter: string): void {
+  if (slotOfName(deadLetter) === slotOfName(queue)) return;
+  const good = deadLetterNameFor(queue);
   const hint = good === undefined ? "" : `; for example, use ${good}`;
   throw new TrubaError(
     "BADVALUE",

@@ -9,14 +9,23 @@ import { CommandFailure, badUsageExitCode } from "../../command-failure.ts";
 import { ProgressLine, cellText, counted } from "../../output.ts";
 import { pathArgument } from "../../path-argument.ts";
 
-/** Runs `work` with a progress line on a terminal. Expected errors become CommandFailure. */
+/**
+ * Runs `work` with a progress line on a terminal, above which `say` prints a text. Expected errors
+ * become CommandFailure.
+ */
 export async function withProgress<T>(
   label: string,
-  work: (onProgress: (share: number) => void) => Promise<T>,
+  work: (onProgress: (share: number) => void, say: (text: string) => void) => Promise<T>,
 ): Promise<T> {
   const line = new ProgressLine(label, process.stderr);
   line.update(0, 1);
-  return withCleanExit(() => work((share) => line.update(share, 1))).finally(() => line.finish());
+  const say = (text: string): void => {
+    line.finish();
+    process.stderr.write(`${text}\n`);
+  };
+  return withCleanExit(() => work((share) => line.update(share, 1), say)).finally(() =>
+    line.finish(),
+  );
 }
 
 /** Like {@link withProgress}, for work that shows its own progress. */

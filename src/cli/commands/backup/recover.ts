@@ -83,6 +83,10 @@ async function recover(flags: CheckedFlags, progress: RecoverProgress): Promise<
     beforeFinish() {
       for (const lock of locks) lock.check();
     },
+    onUntagged(text) {
+      progress.finish();
+      process.stderr.write(`${text}\n`);
+    },
     onDamagedItem({ group, item }) {
       if (!flags.listDamaged) return;
       progress.finish();

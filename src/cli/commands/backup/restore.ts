@@ -120,7 +120,7 @@ export async function runRestore(file: string, flags: RestoreFlags): Promise<voi
   const directory = values.data;
   const environment = systemEnvironment();
   const warnings: string[] = [];
-  const text = await withProgress("Restore", async (onProgress) => {
+  const text = await withProgress("Restore", async (onProgress, onUntagged) => {
     const source = readsArchive
       ? { store: storeOfArgument(file, values, environment.clock), atMs }
       : { chunks: inputOf(file) };
@@ -134,7 +134,7 @@ export async function runRestore(file: string, flags: RestoreFlags): Promise<voi
     const database = postgres && new PostgresImport(postgres, environment.clock);
     // Once the commit starts, the database may hold the restore, so keep the restored documents.
     database?.onCommit(() => target.keep());
-    const options = { ...shape, onProgress, directory, database, withoutDocuments };
+    const options = { ...shape, onProgress, onUntagged, directory, database, withoutDocuments };
     const restoring: Promise<Restored & Partial<RestoredArchive>> =
       source.store === undefined
         ? restoreBackup(environment, { ...options, ...source })

@@ -8,11 +8,14 @@ import { pipeline } from "node:stream/promises";
 import { TrubaError } from "../../../base/errors.ts";
 import { limits } from "../../../base/limits.ts";
 import { present } from "../../../base/present.ts";
+import { checkSharedSlots } from "../../../node/requests/shared-slots.ts";
+import type { AnyRequest } from "../../../protocol/verbs/requests.ts";
 import { CommandFailure, badUsage } from "../../command-failure.ts";
 import type { NodeFlags } from "../../connection-flags.ts";
 import { joinFolder } from "../../folder-connection.ts";
 import { type NodeClient, withClient } from "../../library-client.ts";
 import { ProgressLine, cellText, counted, print } from "../../output.ts";
+import { partitionsCommand, partitionsCountIn } from "../../partitions-count.ts";
 import { pathArgument } from "../../path-argument.ts";
 import { printWarnings, temporaryDirectory, withCleanExit } from "../backup/backup-progress.ts";
 import { clearAdvice, heldData } from "./clear.ts";
@@ -81,11 +84,38 @@ async function checkTarget(client: NodeClient, plan: ImportPlan, flags: NodeFlag
   // A node on PostgreSQL refuses documents, unless it is set up for them.
   if (plan.counts.has("document"))
     await client.caller.call("doc.put", { document: "default", value: "{}", dryRun: true });
+  mustShareSlots(plan, partitionsCountIn(await client.command(partitionsCommand)));
   const held = await heldData(client);
   if (held === undefined) return;
   throw new CommandFailure(
     `${cellText(flags.address)} already holds data, such as ${held}; nothing was imported. Choose an empty database, or stop this one's application and ${clearAdvice(flags)}`,
   );
+}
+
+/** The node would refuse these requests only after most of the import. */
+function mustShareSlots({ queues, schedules }: ImportPlan, partitionsCount: number): void {
+  const requests: AnyRequest[] = [
+    ...queues.values().map(({ create }) => ({ verb: "queue.create", request: create }) as const),
+    ...schedules.map(({ create }) => ({ verb: "schedule.create", request: create }) as const),
+  ];
+  const problems = requests.flatMap((request) => {
+    try {
+      checkSharedSlots(request, partitionsCount);
+      return [];
+    } catch (error) {
+      if (!(error instanceof TrubaError)) throw error;
+      return `  ${cellText(error.message)}`;
+    }
+  });
+  if (problems.length === 0) return;
+  const more = problems.splice(limits.splitShownMaxCount).length;
+  const lines = [
+    `nothing was imported, because the target has ${partitionsCount} partitions:`,
+    ...problems,
+    ...(more === 0 ? [] : [`  and ${cellText(more)} more`]),
+    "Change these names in the file and in the program, or import into a database with one partition.",
+  ];
+  throw new CommandFailure(lines.join("\n"));
 }
 
 function passesOver(path: string): Pass {

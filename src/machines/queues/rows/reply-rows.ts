@@ -55,6 +55,10 @@ export class ReplyRows {
     return { table: this.#table, slotOf: (row) => ofTask(this.#table.f64(row, 0)) };
   }
 
+  each(visit: (task: number, address: ReplyAddress) => void): void {
+    this.#table.each((row) => visit(this.#table.f64(row, 0), this.#addressAt(row)));
+  }
+
   has(task: number): boolean {
     return this.#byTask.size > 0 && this.#byTask.has(task);
   }
