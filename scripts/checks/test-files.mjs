@@ -105,7 +105,7 @@ export const slowUnitFiles = filesOf(`
   cli/commands/member-removal cli/commands/verify-documents cli/commands/verify-start
   cli/repl/routing client/attempts client/clocks client/documents/document-reconnect
   client/documents/documents client/full-node client/http/reclaim client/isolation
-  client/lost-partition client/queues/dead-tasks client/queues/failures client/queues/keys
+  client/lost-partition client/one-partition client/queues/dead-tasks client/queues/failures client/queues/keys
   client/queues/prefetch client/queues/tasks client/queues/workers client/reclaim client/reconnect
   client/resp/routing client/sessions/lifecycle client/sessions/session-signals client/stop-wait
   client/stop delivery/rejections

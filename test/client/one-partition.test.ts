@@ -168,5 +168,18 @@ for (const way of ways) {
         await assert.rejects(runs.schedules.create(name, 1, { every: "1d", group: "g" }), badValue);
       }
     });
+
+    test("the refusal of a dead-letter queue suggests a name that works", async () => {
+      for (const [name, good] of [
+        ["mails", "{mails}.dead"],
+        ["{a}mails", "{a}mails.dead"],
+      ] as const) {
+        const create = (deadLetter: string) => here.db.queue(name, { deadLetter }).create();
+        await assert.rejects(create("failed"), ({ message }: Error) =>
+          message.endsWith(`use ${good}`),
+        );
+        await create(good);
+      }
+    });
   });
 }

@@ -56,8 +56,6 @@ const policies: readonly Refusal[] = [
   [{ deadLetter: "a b" }, /deadLetter/, "BADQUEUENAME"],
   [{ deadLetter: "default" }, /queue "default" cannot be its own deadLetter/],
   // A dead-letter queue must be in the same slot. The message suggests a name if one fits.
-  [{ queue: "jobs", deadLetter: "graveyard" }, /for example, use \{jobs\}\.dead/],
-  [{ queue: "{a}jobs", deadLetter: "graveyard" }, /for example, use \{a\}jobs\.dead/],
   [{ queue: "}", deadLetter: "x" }, /^(?!.*for example)/],
 ];
 const malformed: Partial<Record<QueueVerb, readonly Refusal[]>> = {
