@@ -5,6 +5,7 @@
 export { open } from "./embedded/open.ts";
 export type {
   ArchiveOptions,
+  DocumentOptions,
   MemoryOptions,
   OpenOptions,
   SessionKind,

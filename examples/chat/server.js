@@ -14,7 +14,7 @@ const files = new Map([
 ]);
 
 const db = await open("./data", { shared: true });
-await db.queue(modelCalls).create({ alter: true });
+await db.queue(modelCalls).create();
 const chats = db.workflows(chat);
 // This example has no login. With one, pass a function of the request as the role.
 const showConsole = db.console({ role: "read", path: "/console" });

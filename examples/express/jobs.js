@@ -3,7 +3,7 @@ import { json, open, queue } from "truba";
 
 export const db = await open("./data", { shared: true });
 export const mails = db.queue(queue("mails", { schema: json(), result: json(), maxDeliveries: 3 }));
-await mails.create({ alter: true });
+await mails.create();
 
 /** At a signal, waits for `stop`, closes the database and exits. A repeated signal is ignored. */
 export function onShutdown(stop) {

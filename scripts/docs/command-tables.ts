@@ -8,6 +8,7 @@ const titles: Readonly<Record<CommandGroup, string>> = {
   sessions: "Sessions",
   workflows: "Workflows",
   schedules: "Schedules",
+  definitions: "Definitions",
   documents: "Documents",
   subscriptions: "Subscriptions",
   transactions: "Atomic groups",
@@ -23,6 +24,7 @@ const detailed: readonly CommandGroup[] = [
   "sessions",
   "workflows",
   "schedules",
+  "definitions",
   "documents",
   "subscriptions",
 ];

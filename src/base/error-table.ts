@@ -298,7 +298,7 @@ export const errorKinds = {
     status: 410,
     retryable: false,
     meaning:
-      "The requested part of the document's history has been trimmed. The setting `history-days` says how long history is kept.",
+      "The requested part of the document's history has been trimmed. The setting `history-days`, or `documents.history` of `open`, says how long history is kept.",
   },
   NOMEMBER: {
     status: 404,

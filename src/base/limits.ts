@@ -560,6 +560,18 @@ export const limits = {
   scheduleRetryMinMs: 1_000,
   /** Maximum delay before a schedule retries a firing that was rejected. */
   scheduleRetryMaxMs: 60_000,
+  /** How long a schedule that its definition no longer names keeps its state: one day. */
+  scheduleRetiredMs: 86_400_000,
+
+  // Definitions
+  /** Maximum size of the schedules of one definition, as JSON with their values in base64. */
+  declaredSchedulesMaxBytes: 1_048_576,
+  /** How often a process that has declared settings asks whether another has replaced them. */
+  declarationCheckMs: 10_000,
+  /** How long no process must renew a declaration before one that it had replaced returns. */
+  declarationDoubtMs: 30_000,
+  /** Maximum definitions that a client remembers. It declares a forgotten one again at its next use. */
+  declarationsMaxCount: 100_000,
 
   // Schedules (internal)
   /** Maximum failing schedules that the status lists by name. The rest are only counted. */
@@ -570,6 +582,8 @@ export const limits = {
   scheduleRoundMaxMs: 4,
 
   // Documents
+  /** Longest retention of the history of documents, unless it is kept for ever: a hundred years. */
+  documentHistoryMaxDays: 36_500,
   /** Maximum UTF-8 length of a source name, which identifies the author of a document change. */
   documentSourceMaxBytes: 128,
   /** Maximum length of a document name. */

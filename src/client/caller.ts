@@ -32,6 +32,7 @@ import {
 } from "../protocol/channel.ts";
 import { ChanceGroups } from "./chance-groups.ts";
 import type { ConsoleOptions, MountedConsole } from "./console-options.ts";
+import { Declarations } from "./declarations.ts";
 import { type Change, changeAttempts } from "./documents/retried-change.ts";
 import { givenPair, givenRequest } from "./given-request.ts";
 import { idWithGivenValues } from "./given-values.ts";
@@ -171,6 +172,7 @@ export class Caller {
   readonly stopWait: StopWait;
   readonly isolation: Isolation;
   readonly chanceGroups: ChanceGroups;
+  readonly declarations: Declarations;
   readonly runIds: RunIds;
   readonly unready: UnreadyCalls;
   readonly #timeoutMs: number;
@@ -195,7 +197,6 @@ export class Caller {
   readonly #resultWrites = new YoungSet<Promise<unknown>>();
   /** Each ends the pause of one call between two attempts. */
   readonly #wakers = new Set<() => void>();
-  readonly #warnings = new Set<string>();
   #isClosed = false;
 
   constructor(parts: ClientWorld & { channel: Channel; timeoutMs: number }) {
@@ -215,13 +216,14 @@ export class Caller {
     this.#ids = new RequestIds(parts.random);
     this.#writeIds = new WriteIds(this.#ids, parts);
     this.unready = new UnreadyCalls(parts);
+    this.declarations = new Declarations({
+      ...parts,
+      unready: this.unready,
+      retried: (attempt) => this.read(attempt),
+      isNodeFull,
+    });
     this.#turns = new WriteTurns(parts);
     this.#backoff = new Backoff(parts.random, limits.clientRetryMinMs, limits.clientRetryMaxMs);
-  }
-
-  warnOnce(text: string): void {
-    if (!this.#warnings.has(text)) this.logger.warn({}, text);
-    this.#warnings.add(text);
   }
 
   /** The fields of a request that describe a thrown value. */
@@ -477,6 +479,7 @@ export class Caller {
     if (isSending()) await delayInTicks(this.clock, limits.clientCloseWaitMs, isSending);
     this.#isClosed = true;
     this.stopWait.close();
+    this.declarations.close();
     for (const wake of this.#wakers) wake();
     return this.channel.close();
   }

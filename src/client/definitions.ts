@@ -12,16 +12,21 @@ import { isBytes } from "../base/realm.ts";
 import { refuseSurplus } from "../base/surplus-arguments.ts";
 import { slotOf } from "../slots/slots.ts";
 import type { QueueSettings } from "../protocol/results/queue-results.ts";
+import type { QueuePolicies } from "../protocol/verbs/requests.ts";
 import { policyDefaults } from "../protocol/verbs/queue-policies.ts";
+import { type Declaration, namedBy, noPayload, type WithSchedules } from "./declaration.ts";
 import { type Duration, optionalMs } from "./duration.ts";
 import { nameGiven, type NamesOf, optionsOf } from "./options.ts";
 import { policiesOf, policyOptionNames } from "./queues/queue-policies.ts";
 import type { QueueOptions } from "./queues/queue-settings.ts";
 import { priorityFields } from "./queues/priority-fields.ts";
+import { schedulePayload } from "./schedule-settings.ts";
 import { acceptAll, SchemaValues } from "./schema-values.ts";
 import {
   byteValues,
+  type InOf,
   type ParsedValue,
+  type RawIn,
   rawRecords,
   rawValues,
   type SchemaOrNone,
@@ -30,15 +35,6 @@ import {
 } from "./values.ts";
 import { counterparts, taskCounterparts } from "./counterparts.ts";
 
-/** The input type of a definition without a schema: bytes, text, or a value stored as JSON. */
-export type RawIn = Uint8Array | string | number | boolean | null | object;
-/**
- * The type that is written with a schema, or `Raw` without one. Tests for a member because,
- * without `strict`, `undefined` matches any type.
- */
-export type InOf<S extends SchemaOrNone, Raw = RawIn> = "~standard" extends keyof S
-  ? StandardSchemaV1.InferInput<NonNullable<S>>
-  : Raw;
 /** The type that is read with a schema, or `Raw` without one: an object or array. */
 export type OutOf<S extends SchemaOrNone, Raw = ParsedValue> = "~standard" extends keyof S
   ? StandardSchemaV1.InferOutput<NonNullable<S>>
@@ -92,10 +88,11 @@ function acceptBytes(value: unknown): StandardSchemaV1.Result<Uint8Array> {
   return isBytes(value) ? { value } : { issues: [{ message }] };
 }
 
-const queueNames: NamesOf<QueueOptions> = {
+const queueNames: NamesOf<QueueOptions & WithSchedules<never>> = {
   [counterparts]: taskCounterparts,
   result: true,
   schema: true,
+  schedules: true,
   ...without(policyOptionNames, "onDead"),
 };
 
@@ -105,6 +102,8 @@ export interface QueueDefinition<In, Out = In, Result = unknown, ResultInput = u
   readonly settings: QueueSettings;
   readonly values: ValueCodec<In, Out>;
   readonly results?: ValueCodec<ResultInput, Result>;
+  /** @internal Absent if it names no setting and no schedules. */
+  readonly named?: Declaration | undefined;
 }
 
 /**
@@ -113,23 +112,33 @@ export interface QueueDefinition<In, Out = In, Result = unknown, ResultInput = u
  * Throws TrubaError BADVALUE for an invalid duration, or if no dead-letter name can be derived.
  * @example
  * const emailQueue = queue("emails", { schema: z.object({ to: z.email() }), lease: "1m" });
- * await db.queue(emailQueue).create({ alter: true });
+ * await db.queue(emailQueue).create();
  */
 export function queue<S extends SchemaOrNone = undefined, R extends SchemaOrNone = undefined>(
   name: string,
-  options?: QueueOptions<S, R>,
+  options?: QueueOptions<S, R> & WithSchedules<InOf<S>>,
 ): QueueDefinition<InOf<S>, OutOf<S>, OutOf<R, unknown>, InOf<R, unknown>> {
   refuseSurplus("queue", 2, arguments);
   const of = `queue "${nameGiven(name, "the name of a queue")}"`;
-  const given = optionsOf<QueueOptions<S, R>>(options, queueNames, of);
-  const defined = { name, settings: queueSettings(name, given), values: codecOf(given.schema, of) };
+  const given = optionsOf<QueueOptions<S, R> & WithSchedules<unknown>>(options, queueNames, of);
+  const { schedules, ...settingOptions } = given;
+  const values = codecOf(given.schema, of);
+  const policies = namedPolicies(name, settingOptions);
+  const settings = queueSettings(name, settingOptions, policies);
+  const payloadOf = (value: unknown) =>
+    value === undefined && given.schema === undefined
+      ? noPayload
+      : schedulePayload(values, value as InOf<S>);
+  const declared = { ...policies, ...(hasResults(settingOptions) && { results: true }) };
+  const named = namedBy({ type: "queue", name }, declared, { schedules, payloadOf });
+  const defined = { name, settings, values, ...present({ named }) };
   if (given.result === undefined) return defined;
   return { ...defined, results: codecOf<R, unknown>(given.result, `a result of ${of}`) };
 }
 
 /**
- * Settings of a session kind, for {@link session}. All but `record` take effect through `create`,
- * or through the option `sessions` of `open`.
+ * Settings of a session kind, for {@link session}. `create`, `handle`, `new` and `start` apply
+ * those that are named. A setting that is left out stays as it is.
  */
 export interface SessionOptions<S extends SchemaOrNone = undefined> {
   /** The schema of a session's records. Default: objects and arrays, unchecked. */
@@ -154,7 +163,7 @@ export interface SessionOptions<S extends SchemaOrNone = undefined> {
   readonly silence?: Duration | undefined;
 }
 
-const sessionNames: NamesOf<SessionOptions<SchemaOrNone>> = {
+const sessionNames: NamesOf<SessionOptions & WithSchedules<never>> = {
   record: true,
   number: true,
   delay: true,
@@ -162,6 +171,7 @@ const sessionNames: NamesOf<SessionOptions<SchemaOrNone>> = {
   repeats: true,
   maxBytes: true,
   silence: true,
+  schedules: true,
 };
 
 /** The settings in a kind's definition; `undefined` = the default. */
@@ -179,6 +189,8 @@ export interface SessionDefinition<In, Out = In> {
   readonly kind: string;
   readonly settings: SessionSettings;
   readonly values: ValueCodec<In, Out>;
+  /** @internal Absent if it names no setting and no schedules. */
+  readonly named?: Declaration | undefined;
 }
 
 /**
@@ -187,15 +199,15 @@ export interface SessionDefinition<In, Out = In> {
  * Throws TrubaError BADVALUE for an invalid duration.
  * @example
  * const checkout = session("checkout", { record: json<{ step: string }>(), silence: "15s" });
- * await db.sessions(checkout).create({ alter: true });
+ * await db.sessions(checkout).create();
  */
 export function session<S extends SchemaOrNone = undefined>(
   kind: string,
-  options?: SessionOptions<S>,
+  options?: SessionOptions<S> & WithSchedules<InOf<S>>,
 ): SessionDefinition<InOf<S>, OutOf<S>> {
   refuseSurplus("session", 2, arguments);
   const name = `session kind "${nameGiven(kind, "the kind of a session")}"`;
-  const given = optionsOf<SessionOptions<S>>(options, sessionNames, name);
+  const given = optionsOf<SessionOptions<S> & WithSchedules<unknown>>(options, sessionNames, name);
   const { number, delay, spread, repeats, maxBytes, silence } = given;
   const settings = present({
     number,
@@ -205,7 +217,14 @@ export function session<S extends SchemaOrNone = undefined>(
     maxBytes,
     silenceMs: optionalMs(silence, `silence of ${name}`),
   });
-  return { kind, settings, values: codecOf(given.record, name, rawRecords) };
+  const values = codecOf(given.record, name, rawRecords);
+  const payloadOf = (value: unknown) =>
+    value === undefined ? noPayload : schedulePayload(values, value as InOf<S>);
+  const named = namedBy({ type: "kind", name: kind }, without(settings, "number"), {
+    schedules: given.schedules,
+    payloadOf,
+  });
+  return { kind, settings, values, ...present({ named }) };
 }
 
 /** Records of one type, defined by {@link records}. */
@@ -244,19 +263,38 @@ function codecOf<S extends SchemaOrNone, Raw = RawIn>(
   return values as ValueCodec<InOf<S, Raw>, OutOf<S>>;
 }
 
+type NamedOptions = QueueOptions<SchemaOrNone, SchemaOrNone>;
+
+/** Settings that belong together are named together, so that a new one replaces the old one. */
+function namedPolicies(name: string, options: NamedOptions): QueuePolicies {
+  const { deadLetter, priorities: _, order: __, ...policies } = options;
+  return {
+    ...(policies.rate !== undefined && { ratePeriodMs: policyDefaults.ratePeriodMs }),
+    ...(deadLetter ? { keepDeadMs: null, keepDeadCount: null } : {}),
+    ...(policies.keepDead ? { deadLetter: null } : {}),
+    ...policiesOf(policies, name),
+    ...(policies.keep === null && hasResults(options) && { keepMs: limits.keepDefaultMs }),
+    ...present({ deadLetter: deadLetter === true ? deadLetterOf(name) : deadLetter }),
+  };
+}
+
+function hasResults({ result, keepValues }: NamedOptions): boolean {
+  return result !== undefined || keepValues === true;
+}
+
+/** The settings of a new queue. */
 function queueSettings(
   name: string,
-  options: QueueOptions<SchemaOrNone, SchemaOrNone>,
+  options: NamedOptions,
+  policies: QueuePolicies,
 ): QueueSettings {
-  const { priorities, order, deadLetter, result, keepValues, ...policies } = options;
+  const { priorities, order } = options;
+  const set = Object.entries(policies).filter(([, value]) => value !== null && value !== false);
   return {
     implementation: "fifo",
     ...priorityFields(present({ priorities, order }), name),
-    ...(keepValues ? { keepValues } : {}),
-    ...(result === undefined && !keepValues ? {} : { keepMs: limits.keepDefaultMs }),
-    ...(policies.rate ? { ratePeriodMs: policyDefaults.ratePeriodMs } : {}),
-    ...policiesOf(policies, name),
-    ...present({ deadLetter: deadLetter === true ? deadLetterOf(name) : deadLetter }),
+    ...(hasResults(options) && { keepMs: limits.keepDefaultMs }),
+    ...Object.fromEntries(set),
   };
 }
 

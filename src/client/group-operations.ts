@@ -31,6 +31,7 @@ import {
   setRequest,
   versionNames,
 } from "./records.ts";
+import { type Declaration, declarationOf } from "./declaration.ts";
 import { Session } from "./sessions/session.ts";
 import { decodeRecord } from "./sessions/session-records.ts";
 import {
@@ -69,6 +70,8 @@ export interface RecordedOperation<V extends Verb = Verb, Result = unknown> {
   readonly key: { readonly text: string; readonly of: string } | undefined;
   /** A further name whose writes keep their order with this one: the group of a run. */
   readonly orderedWith?: string | undefined;
+  /** For a start: the settings that `db.atomic` applies first. */
+  readonly declaration?: Declaration | undefined;
   /** Called when the group was applied. Builds the result, which defaults to the response. */
   done?(response: ResponseOf<V>): Result | Promise<Result>;
   /** Called when the group was not applied. `code` is set if this operation was the cause. */
@@ -228,6 +231,7 @@ export class GroupSessions<In, Out = In> {
     const after = keeper.lastLoss;
     return this.#record({
       verb: "session.new",
+      declaration: declarationOf(this.#definition),
       request: withData({ kind, ...present({ tag, detached: detached || undefined }) }, encoded),
       key: tagKey(tag),
       async done(response) {
@@ -247,6 +251,7 @@ export class GroupSessions<In, Out = In> {
     const given = optionsOf(options, startNames, "start in a group");
     return this.#record({
       verb: "session.new",
+      declaration: declarationOf(this.#definition),
       request: withData(startRequest(this.#definition.kind, given), this.#encode(data)),
       key: tagKey(given.tag),
       done: ({ session }) => session,

@@ -12,10 +12,8 @@ import type { Caller, FullNodeWait, WriteOptions } from "./caller.ts";
 import { crossSlotRemedy } from "./chance-groups.ts";
 import type { GroupRefusal } from "../protocol/channel.ts";
 import type {
-  InOf,
   OutOf,
   QueueDefinition,
-  RawIn,
   RecordDefinition,
   SessionDefinition,
   SessionOptions,
@@ -45,7 +43,7 @@ import type {
   WorkflowTypes,
 } from "./workflows/definition.ts";
 import { GroupWorkflows } from "./workflows/group-workflows.ts";
-import { type ParsedValue, whenAllReady, whenReady } from "./values.ts";
+import { type InOf, type RawIn, type ParsedValue, whenAllReady, whenReady } from "./values.ts";
 import { isOrdered } from "./write-targets.ts";
 
 /** Makes an `atomic` callback that returns a promise a type error, with a message that says why. */
@@ -254,7 +252,9 @@ export class Group {
     let sent: readonly AnyRequest[] = [];
     let responses: readonly unknown[];
     try {
-      const requests = caller.unready.checked(this.#requests(), options.signal);
+      let requests = caller.unready.checked(this.#requests(), options.signal);
+      for (const one of recorded)
+        requests = caller.declarations.before(requests, one.declaration, options.signal);
       const onFull = (error: unknown, tries: number): void => {
         if (recorded.every((one) => one.onFull === undefined)) throw error;
         for (const one of recorded) one.onFull?.(error, tries);

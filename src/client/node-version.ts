@@ -2,9 +2,10 @@
  * The library has one behaviour, so it uses only nodes that serve at `minLevel` or above. Both
  * channels apply this rule before they send work to a node.
  */
-import { TrubaError } from "../base/errors.ts";
+import { hasCode, TrubaError } from "../base/errors.ts";
 import { minLevel, minVersion } from "../base/feature-level.ts";
 import { version as ownVersion } from "../base/version.ts";
+import { saysUnknownCommand } from "../protocol/matched-texts.ts";
 
 /** What a node has reported. A node of any release may answer, so every field may be missing. */
 export interface ReportedVersion {
@@ -72,4 +73,13 @@ function compareWithMin(version = ""): number {
   const [major = 0, minor = 0] = version.split(".").map((part) => parseInt(part, 10) || 0);
   const [minMajor = 0, minMinor = 0] = minVersion.split(".").map(Number);
   return major - minMajor || minor - minMinor;
+}
+
+/** A node of the previous release answers a verb that it lacks as an unknown command or path. */
+export function asNotSupported(error: unknown, verb: string): unknown {
+  const isUnknown =
+    hasCode(error, "NOROUTE") || (hasCode(error, "ERR") && saysUnknownCommand(error.message));
+  if (!isUnknown) return error;
+  const text = `the node runs a version of Truba without ${verb}; upgrade it to ${ownVersion}`;
+  return new TrubaError("NOTSUPPORTED", text, { cause: error });
 }

@@ -16,12 +16,10 @@ export type {
 export type { Consumer, ConsumeOptions } from "./queues/consumer.ts";
 export {
   bytes,
-  type InOf,
   json,
   type OutOf,
   queue,
   type QueueDefinition,
-  type RawIn,
   type RecordDefinition,
   records,
   session,
@@ -96,6 +94,9 @@ export type { OpenTelemetry } from "./traced-caller.ts";
 export type { ResultOptions } from "./queues/task-ends.ts";
 export type { TaskResult } from "./queues/task-result.ts";
 export type { AckOptions, TaskUpdate, NackOptions, ResultHandler, Task } from "./queues/task.ts";
+export type { DeclaredSchedule, WithSchedules } from "./declaration.ts";
+export type { InOf, RawIn } from "./values.ts";
+export type { ScheduleSettings } from "./schedule-settings.ts";
 export type { ScheduleOptions, Schedules, SeenSchedule } from "./schedules.ts";
 export { Truba, type TrubaOptions } from "./truba.ts";
 export type { ParsedValue, ReadableValue, ValueCodec } from "./values.ts";

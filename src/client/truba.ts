@@ -24,11 +24,10 @@ import {
 } from "./caller.ts";
 import type { Channel } from "../protocol/channel.ts";
 import type { ConsoleOptions, MountedConsole } from "./console-options.ts";
+import type { WithSchedules } from "./declaration.ts";
 import type {
-  InOf,
   OutOf,
   QueueDefinition,
-  RawIn,
   RecordDefinition,
   SessionDefinition,
   SessionOptions,
@@ -50,7 +49,7 @@ import { SessionKeeper } from "./sessions/session-keeper.ts";
 import { LeaseKeepers } from "./queues/lease-keepers.ts";
 import { nameGiven, type NamesOf, optionsOf } from "./options.ts";
 import { Queue } from "./queues/queue.ts";
-import type { ParsedValue } from "./values.ts";
+import type { InOf, ParsedValue, RawIn } from "./values.ts";
 import { Records } from "./records.ts";
 import { Sessions } from "./sessions/sessions.ts";
 import { type StopOptions, stopTimeoutMs } from "./stop-options.ts";
@@ -58,6 +57,7 @@ import { type OpenTelemetry, TracedCaller } from "./traced-caller.ts";
 import type {
   Schema,
   Schemas,
+  SchemaTypes,
   TypesOfSchemas,
   WorkflowDefinition,
   WorkflowOptions,
@@ -157,7 +157,7 @@ export class Truba implements AsyncDisposable {
   ): Queue<In, Out, Result, ResultInput>;
   queue<S extends Schema = undefined, R extends Schema = undefined>(
     name: string,
-    options: QueueOptions<S, R> | undefined,
+    options: (QueueOptions<S, R> & WithSchedules<InOf<S>>) | undefined,
   ): Queue<InOf<S>, OutOf<S>, OutOf<R, unknown>, InOf<R, unknown>>;
   queue(name: string): Queue<RawIn, ParsedValue>;
   queue<In, Out>(...given: unknown[]): Queue<In, Out> {
@@ -183,7 +183,7 @@ export class Truba implements AsyncDisposable {
   sessions<In, Out>(definition: SessionDefinition<In, Out>): Sessions<In, Out>;
   sessions<S extends Schema = undefined>(
     kind: string,
-    options: SessionOptions<S> | undefined,
+    options: (SessionOptions<S> & WithSchedules<InOf<S>>) | undefined,
   ): Sessions<InOf<S>, OutOf<S>>;
   sessions(kind: string): Sessions<RawIn, ParsedValue>;
   sessions<In, Out>(...given: unknown[]): Sessions<In, Out> {
@@ -202,7 +202,9 @@ export class Truba implements AsyncDisposable {
     Events extends Schema = undefined,
   >(
     name: string,
-    options: WorkflowOptions<Input, Result, Signals, Events> | undefined,
+    options:
+      | (WorkflowOptions<Input, Result, Signals, Events> & WithSchedules<SchemaTypes<Input>["in"]>)
+      | undefined,
   ): Workflows<TypesOfSchemas<Input, Result, Signals, Events>>;
   workflows<Types extends WorkflowTypes = WorkflowTypes>(
     definition: WorkflowDefinition<Types> | string,

@@ -13,6 +13,16 @@ import { jsonText, kindOf } from "./json-value.ts";
 
 export type SchemaOrNone = StandardSchemaV1 | undefined;
 
+/** The input type of a definition without a schema: bytes, text, or a value stored as JSON. */
+export type RawIn = Uint8Array | string | number | boolean | null | object;
+/**
+ * The type that is written with a schema, or `Raw` without one. Tests for a member because,
+ * without `strict`, `undefined` matches any type.
+ */
+export type InOf<S extends SchemaOrNone, Raw = RawIn> = "~standard" extends keyof S
+  ? StandardSchemaV1.InferInput<NonNullable<S>>
+  : Raw;
+
 /** Encodes and decodes values. Both directions throw, or reject with, TrubaError BADVALUE. */
 export interface ValueCodec<In, Out = In> {
   /** Returns the bytes to store. For `isResult`, see {@link jsonText}. */

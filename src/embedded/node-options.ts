@@ -25,7 +25,7 @@ const embeddedSegmentBytes = 16_777_216;
 const logRemedy =
   'set log to the address of the PostgreSQL database, or to "own" for a local log that no other instance shares';
 
-const postgresNames = ["logSchema", "logDurableStorage", "deadAfter", "documents"] as const;
+const postgresNames = ["logSchema", "logDurableStorage", "deadAfter"] as const;
 
 const openNames: NamesOf<MemoryOptions> = {
   shared: true,
@@ -54,7 +54,10 @@ export function checkedOpenOptions(given: MemoryOptions | undefined): Partial<Me
   clientTimeoutMs(options);
   if (options.opentelemetry !== undefined) checkedOpenTelemetry(options.opentelemetry);
   checkRanges(options);
-  const stray = postgresNames.find((name) => options[name] !== undefined);
+  const { keepsOnDisk } = documentsOf(options);
+  const stray = keepsOnDisk
+    ? "documents.keep"
+    : postgresNames.find((name) => options[name] !== undefined);
   if (stray !== undefined && options.log === undefined)
     refuse(`${stray} is for a log in PostgreSQL, but log is not set; ${logRemedy}`);
   const { shared = false } = options;
@@ -78,6 +81,7 @@ export function nodeOptionsOf(
       hasFilesInMemory: options.memory === true,
     },
     log: databaseOptionsOf(options, parts),
+    documents: { historyDays: documentsOf(options).historyDays },
     partitions: options.partitions,
     walSegmentBytes: options.segmentBytes ?? embeddedSegmentBytes,
     diskReserveBytes: options.diskReserveBytes,
@@ -116,15 +120,29 @@ export function maxMemoryOf({ maxMemory }: OpenOptions): number | undefined {
   );
 }
 
+/** Throws TrubaError BADCONFIG. */
+export function documentsOf({ documents }: OpenOptions) {
+  const names = { history: true, keep: true } as const;
+  const { history, keep } = optionsOf(documents, names, "documents", "BADCONFIG");
+  if (keep !== undefined && keep !== "disk")
+    refuse(`documents.keep is ${shown(keep)}; it must be "disk"`);
+  const historyMs = optionalMs(history, "documents.history");
+  const historyDays = historyMs === undefined ? undefined : historyMs / unitsMs.d;
+  const { documentHistoryMaxDays: max } = limits;
+  if (
+    historyDays !== undefined &&
+    !(Number.isInteger(historyDays) && historyDays >= 1 && historyDays <= max)
+  )
+    refuse(`documents.history is ${shown(history)}; it must be whole days from "1d" to "${max}d"`);
+  return { historyDays, keepsOnDisk: keep === "disk" };
+}
+
 /** Returns `undefined` unless the log is in PostgreSQL. Throws TrubaError BADCONFIG. */
 function databaseOptionsOf(
   given: Partial<MemoryOptions>,
   parts: { clock: Clock; logger: Logger },
 ): DatabaseOptions | undefined {
   const { log = "own", logSchema = defaultSchema }: { log?: unknown; logSchema?: unknown } = given;
-  const { keep } = optionsOf(given.documents, { keep: true }, "documents", "BADCONFIG");
-  if (keep !== undefined && keep !== "disk")
-    refuse(`documents.keep is ${shown(keep)}; it must be "disk"`);
   const deadAfterMs = optionalMs(given.deadAfter, "deadAfter");
   if (deadAfterMs !== undefined && (deadAfterMs < unitsMs.s || deadAfterMs > unitsMs.d))
     refuse(`deadAfter is ${deadAfterMs} ms; it must be from 1s to 1d`);
@@ -138,7 +156,7 @@ function databaseOptionsOf(
   if (given.clock !== undefined)
     refuse("clock cannot be used with a PostgreSQL log, which takes its time from the database");
   const database = new PostgresDatabase({ ...connection, schema, hasDurableStorage }, parts);
-  return { database, deadAfterMs, keepsDocuments: keep === "disk" };
+  return { database, deadAfterMs, keepsDocuments: documentsOf(given).keepsOnDisk };
 }
 
 export function refuse(text: string): never {

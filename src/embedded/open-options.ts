@@ -92,8 +92,8 @@ export interface OpenOptions extends TrubaOptions {
    * Its tasks and sessions are then released, or held for clients that reconnect. Default 10 s.
    */
   readonly deadAfter?: Duration | undefined;
-  /** Enables documents with a PostgreSQL log. They are stored in this instance's directory. */
-  readonly documents?: { readonly keep: "disk" } | undefined;
+  /** How long the history of documents is kept, and whether a PostgreSQL log has documents. */
+  readonly documents?: DocumentOptions | undefined;
   /**
    * The number of partitions, 1 to 1,024. Default: 1 for a new database. An existing database keeps
    * its number, and rejects another with BADCONFIG.
@@ -125,6 +125,17 @@ export interface OpenOptions extends TrubaOptions {
    * errors, the warnings that need action, and the failures of workers that have no `onError`.
    */
   readonly logger?: Logger | undefined;
+}
+
+/** The option `documents` of `open`. */
+export interface DocumentOptions {
+  /**
+   * How long the history that every node has received is kept, in whole days, such as `"30d"`.
+   * Default: for ever.
+   */
+  readonly history?: Duration | undefined;
+  /** Enables documents with a PostgreSQL log. They are stored in this instance's directory. */
+  readonly keep?: "disk" | undefined;
 }
 
 /** Options of `open` for an in-memory database. */

@@ -7,7 +7,7 @@ import type { Caller } from "../client/caller.ts";
 import { optionalMs } from "../client/duration.ts";
 import type { ArchiveOptions } from "../node/archive/archive-options.ts";
 import { placeOf } from "../node/archive/archive-place.ts";
-import { maxMemoryOf } from "./node-options.ts";
+import { documentsOf, maxMemoryOf } from "./node-options.ts";
 import type { OpenOptions, SessionKind } from "./open-options.ts";
 
 type Settings = Readonly<Record<string, unknown>>;
@@ -32,6 +32,8 @@ export function settingsOf(options: OpenOptions, archive: ArchiveOptions | undef
     maxMemory,
     deadAfter: typeof deadAfter === "object" ? optionalMs(deadAfter, "deadAfter") : deadAfter,
     documents: documents?.keep,
+    "documents.history":
+      documents?.history === undefined ? undefined : `${documentsOf(options).historyDays}d`,
     archive: archive && placeOf(archive.store),
     "archive.every": archive && durationText(archive.everyMs ?? limits.archiveEveryMs),
     "archive.keep": archive && durationText(archive.keepMs ?? limits.archiveKeepMs),

@@ -5,6 +5,7 @@
 import type { Notice } from "../protocol/notice.ts";
 import type { AnswerValues } from "../values/answer-values.ts";
 import type { RowValues } from "../values/row-values.ts";
+import type { Target } from "./definitions/declaration-rows.ts";
 import type { MessageMachine } from "./messages.ts";
 import type { Owner } from "./owner.ts";
 import type { PressureMachine } from "./pressure.ts";
@@ -22,6 +23,8 @@ export interface MachineContext {
   readonly work: WorkCounters;
   readonly values: RowValues;
   readonly answers: AnswerValues;
+  /** Reports that a queue or workflow has been deleted, or a kind closed. */
+  deleted(target: Target): void;
 }
 
 /** For the node's log: `task 7 of queue "a" WHAT: WHY`. */

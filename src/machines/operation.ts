@@ -140,6 +140,7 @@ export const operationCodes = {
   queuePushBatch: define(188, "queue.pushbatch"),
   queueRetry: define(189, "queue.retry"),
   queueUpdate: define(190, "queue.update"),
+  definitionDeclare: define(191, "definition.queue"),
 } as const;
 
 /** The codes of one machine. Their names begin with its noun. */

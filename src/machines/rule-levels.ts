@@ -123,6 +123,8 @@ const ruleLevels = {
   requestTargets: 6,
   /** With fewer than four partitions, each has a larger part of the limits that they share. */
   sharedLimits: 6,
+  /** A delivered session has the settings that its worker must obey, whoever has declared them. */
+  deliveredSettings: 6,
 } as const;
 
 export type Rule = keyof typeof ruleLevels;

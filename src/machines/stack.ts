@@ -12,6 +12,8 @@ import type { State } from "../state/state.ts";
 import { AnswerValues } from "../values/answer-values.ts";
 import { RowValues } from "../values/row-values.ts";
 import type { ValueSource } from "../values/value-source.ts";
+import type { Target } from "./definitions/declaration-rows.ts";
+import { DefinitionMachine } from "./definitions/definitions.ts";
 import { InboxMachine } from "./inbox/inbox.ts";
 import type { Machine, Moment } from "./machine.ts";
 import { LevelMachine } from "./members/level.ts";
@@ -67,6 +69,7 @@ export class MachineStack {
   readonly level: LevelMachine;
   readonly pressure: PressureMachine;
   readonly schedules: ScheduleMachine;
+  readonly definitions: DefinitionMachine;
   readonly inbox: InboxMachine;
   readonly messages: MessageMachine;
   readonly once: Once;
@@ -108,13 +111,15 @@ export class MachineStack {
         ? partitionShare(limit, partitionsCount)
         : smallestShare(limit);
     this.shareOf = shareOf;
-    const context = { level, shareOf, notices, messages, pressure, work, values, answers };
+    const deleted = (target: Target): void => this.definitions.forget(target, moment);
+    const context = { level, shareOf, notices, messages, pressure, work, values, answers, deleted };
     this.queues = new QueueMachine(state, moment, context);
     this.sessions = new SessionMachine(state, context);
     this.workflows = new WorkflowMachine(state, this.sessions);
     this.members = new RosterMachine(state);
     this.level = new LevelMachine(state);
     this.schedules = new ScheduleMachine(state, this, context);
+    this.definitions = new DefinitionMachine(state, this);
     this.inbox = new InboxMachine(state, (push, at) => this.#applyOne(push, at));
     this.#machines = [
       this.level,
@@ -126,6 +131,7 @@ export class MachineStack {
       this.sessions,
       this.workflows,
       this.schedules,
+      this.definitions,
       this.inbox,
       this.messages,
     ];

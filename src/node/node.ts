@@ -472,6 +472,7 @@ export class Node {
       (this.diskSize()?.totalBytes ?? Infinity) * limits.pipelineDiskRatio,
     );
     return new Requests({
+      clusterLevel: () => this.cluster.level,
       clock,
       random: this.#environment.random,
       load,

@@ -11,8 +11,8 @@ import {
   type QueueDefinition,
   records,
   session,
-  type RawIn,
 } from "../../src/client/definitions.ts";
+import type { RawIn } from "../../src/client/values.ts";
 import type { QueueOptions } from "../../src/client/queues/queue-settings.ts";
 import { type Duration, durationMs } from "../../src/client/duration.ts";
 import type { ParsedValue } from "../../src/client/values.ts";

@@ -12,7 +12,7 @@ suite("the log option", () => {
       { deadAfter: "5s" },
       { documents: { keep: "disk" } },
     ] as const) {
-      const message = new RegExp(`^${Object.keys(options).join()} is for .* or to "own"`);
+      const message = new RegExp(`^${Object.keys(options).join()}(\\.keep)? is for .* or to "own"`);
       await assert.rejects(open({ memory: true, ...options }), { code: "BADCONFIG", message });
       await (await open({ memory: true, log: "own", ...options })).close();
     }

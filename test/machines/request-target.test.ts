@@ -3,6 +3,11 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { targetOf } from "../../src/machines/once/request-target.ts";
 import { OperationReader, OperationWriter } from "../../src/machines/operation.ts";
+import {
+  declarationOf,
+  declarationOperation,
+} from "../../src/machines/definitions/declaration-operation.ts";
+import { isDeclaration } from "../../src/node/requests/declaration.ts";
 import { operationOf } from "../../src/node/requests/request-operation.ts";
 import type { AnyRequest, Verb } from "../../src/protocol/verbs/requests.ts";
 import { verbs } from "../../src/protocol/verbs/verbs.ts";
@@ -35,6 +40,7 @@ const ofQueue: Asked[] = [
   ["queue.move", { task: 1, to: "other" }],
   ["queue.purge", { state: "done" }],
   ["queue.ondead"],
+  ["definition.queue", { maxSize: 1 }],
   ["queue.report", { leases, step: "start" }],
   ["queue.retry"],
   ["queue.revive", { keepDeliveries: true }],
@@ -86,8 +92,8 @@ function targetsNamed(name: string): (readonly [object, Asked[]])[] {
     [{ session: `{${name}}0000000000000002`, epoch: 1 }, ofSession],
     [{ kind: name }, creations],
     [{ kind: "cart", tag: name }, creations],
-    [{ kind: name }, [["session.createkind"], ["session.closekind"]]],
-    [{ workflow: name }, [["workflow.define"], ["workflow.delete"]]],
+    [{ kind: name }, [["session.createkind"], ["session.closekind"], ["definition.kind"]]],
+    [{ workflow: name }, [["workflow.define"], ["workflow.delete"], ["definition.workflow"]]],
     [{ workflow: name }, [["workflow.start"], ["workflow.start", { traceparent, input: "1" }]]],
     [{ workflow: "order", group: name }, [["workflow.start"]]],
     [{ workflow: name, id: "7" }, ofRun],
@@ -117,7 +123,9 @@ test("P3: the requests to one target share it and its slot, and all other target
     const found = requests.map(([verb, fields]) => {
       const asked = { verb, request: { ...names, ...fields } } as AnyRequest;
       const owner = { node: 1, incarnation: 1, connection: ++connection };
-      const operation = operationOf(asked, { owner, tag: "t" });
+      const operation = isDeclaration(asked)
+        ? declarationOperation(declarationOf(asked), () => true)
+        : operationOf(asked, { owner, tag: "t" });
       writer.write(operation, Buffer.from("order-17"));
       reader.open(writer.take(), 0);
       return [targetOf(reader), operation.slot] as const;

@@ -17,6 +17,7 @@ import {
 import { Facts } from "../parts/layout.tsx";
 import { Time } from "../parts/value.tsx";
 import { type Answer, call } from "../verbs.ts";
+import { DeclaredMark, useDifferences } from "./declared.tsx";
 import { DeleteQueue } from "./queue-actions.tsx";
 
 type Stats = Answer<"queue.stats">;
@@ -24,6 +25,7 @@ type Stats = Answer<"queue.stats">;
 export function QueueSettings({ stats }: { stats: Stats }) {
   const { queue, implementation, order, priorityMin, priorityMax } = stats;
   const fields = fieldsOf(stats);
+  const differences = useDifferences({ type: "queue", name: queue });
   const range = priorityMin === null ? undefined : `${priorityMin} to ${priorityMax}`;
   return (
     <div class="stack">
@@ -33,7 +35,15 @@ export function QueueSettings({ stats }: { stats: Stats }) {
           ["Priorities", range],
           ["Created", <Time ms={stats.createdAtMs} />],
           ["Payloads", sizeText(stats.payloadBytes)],
-          ...Object.values(fields).map(({ label, initial }) => [label, initial || "none"] as const),
+          ...Object.entries(fields).map(([name, { label, initial }]) => {
+            const mark = <DeclaredMark differences={differences} setting={name} />;
+            return [
+              label,
+              <>
+                {initial || "none"} {mark}
+              </>,
+            ] as const;
+          }),
         ]}
       />
       <div class="actions">

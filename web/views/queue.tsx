@@ -8,6 +8,7 @@ import { usePolled } from "../polling.ts";
 import { type ListedTask, loadInOrder, loadNewest } from "../task-pages.ts";
 import { capitalized } from "../text.ts";
 import { type Answer, call } from "../verbs.ts";
+import { ChangedSettings } from "./declared.tsx";
 import { HandlerNotice } from "./handler-notice.tsx";
 import { PurgeDone, QueueActions, StateActions } from "./queue-actions.tsx";
 import { QueueCharts } from "./queue-charts.tsx";
@@ -64,6 +65,7 @@ export function Queue({ queue, query }: { queue: string; query: Address["query"]
         {queue}
       </Title>
       <HandlerNotice source="queue" name={queue} />
+      <ChangedSettings type="queue" name={queue} />
       {stats?.health && <Health queue={queue} health={stats.health} />}
       <Loaded polled={polled} missing={<Missing>There is no such queue.</Missing>}>
         {(loaded) => (

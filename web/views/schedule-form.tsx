@@ -30,7 +30,7 @@ export function EditSchedule({ info }: { info: ScheduleInfo }) {
     <Action
       ask={{
         title: `Edit the schedule ${schedule}`,
-        text: "A program that creates this schedule when it starts will undo the change.",
+        text: "The change lasts until the code declares this schedule differently, or calls schedules.create for it.",
         fields,
         submit: "Save",
       }}

@@ -9,6 +9,7 @@ import { BytesBlock, State, Time } from "../parts/value.tsx";
 import { usePolled } from "../polling.ts";
 import { countText, timeText } from "../text.ts";
 import { call } from "../verbs.ts";
+import { EditedSchedule } from "./declared.tsx";
 import { EditSchedule } from "./schedule-form.tsx";
 import { profileFacts } from "./task-profile.ts";
 
@@ -99,6 +100,7 @@ function Schedule({ name }: { name: { schedule: string } }) {
       <Loaded polled={polled} missing={<Missing>There is no such schedule.</Missing>}>
         {(info) => (
           <>
+            <EditedSchedule info={info} />
             {info.error !== null && (
               <Notice>
                 The schedule cannot fire: its target returns {info.error}. It keeps retrying, so fix
@@ -212,7 +214,7 @@ function ScheduleActions({ info, isEditable }: { info: ScheduleInfo; isEditable?
         label={`Delete: ${schedule}`}
         ask={{
           title: `Delete the schedule ${schedule}?`,
-          text: "This deletes 1 schedule. Work that it has already started is kept.",
+          text: "This deletes 1 schedule. Work that it has already started is kept. A schedule that the code still has returns at the next start, so pause that instead.",
           submit: "Delete 1 schedule",
         }}
         run={async () => {

@@ -9,6 +9,7 @@ import { State, Time } from "../parts/value.tsx";
 import { usePolled } from "../polling.ts";
 import { capitalized, sum } from "../text.ts";
 import { type Answer, call } from "../verbs.ts";
+import { ChangedSettings } from "./declared.tsx";
 import { HandlerNotice } from "./handler-notice.tsx";
 import { Session } from "./session.tsx";
 
@@ -24,6 +25,7 @@ export function Sessions({ path: [session], query }: Address) {
         {kind ?? "Sessions"}
       </Title>
       {kind !== undefined && <HandlerNotice source="kind" name={kind} />}
+      {kind !== undefined && <ChangedSettings type="kind" name={kind} />}
       {kind === undefined && kinds.length > 0 && (
         <Card>
           <Table label="Kinds" rows={kinds} keyOf={(row) => row.kind} columns={kindColumns} />

@@ -11,6 +11,7 @@ import { type Column, CountLink, Table, rowsPerPage } from "../parts/table.tsx";
 import { usePolled } from "../polling.ts";
 import { capitalized, sum } from "../text.ts";
 import { call } from "../verbs.ts";
+import { ChangedSettings } from "./declared.tsx";
 import { RetryExhausted } from "./exhausted-runs.tsx";
 import { MapItem, MapItems } from "./map-items.tsx";
 import { RunSearch } from "./run-search.tsx";
@@ -94,6 +95,7 @@ function Runs({ workflow, query }: { workflow: string; query: Address["query"] }
       >
         {workflow}
       </Title>
+      <ChangedSettings type="workflow" name={workflow} />
       {counts === undefined && !incomplete ? (
         <Missing>There is no such workflow.</Missing>
       ) : (

@@ -18,7 +18,7 @@ export class MailsService implements OnModuleInit, OnModuleDestroy {
   }
 
   async onModuleInit() {
-    await this.queue.create({ alter: true });
+    await this.queue.create();
     this.worker = this.queue.work(({ value }) => `sent to ${value.to}`);
   }
 

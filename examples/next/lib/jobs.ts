@@ -6,7 +6,7 @@ const mailQueue = queue("mails", { schema: json<{ to: string }>(), result: json<
 async function start() {
   const db = await open("./data", { shared: true });
   const mails = db.queue(mailQueue);
-  await mails.create({ alter: true });
+  await mails.create();
   // The name stops the worker that runs the previous version of this code.
   mails.work({ name: "mailer" }, ({ value }) => `sent to ${value.to}`);
   return { db, mails, jobsConsole: db.console({ role: "write", path: "/admin/jobs" }) };

@@ -267,8 +267,12 @@ const table = {
     advanced: true,
   },
   documentHistoryDays: {
-    // Up to a hundred years.
-    ...duration({ minMs: unitsMs.d, maxMs: 36_500 * unitsMs.d, plain: "d", unit: "d" }),
+    ...duration({
+      minMs: unitsMs.d,
+      maxMs: limits.documentHistoryMaxDays * unitsMs.d,
+      plain: "d",
+      unit: "d",
+    }),
     argument: "DAYS",
     help: "how long to keep document history that every node has received; by default, forever",
     advanced: true,

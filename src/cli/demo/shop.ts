@@ -55,7 +55,7 @@ export async function openShop(
 
 async function setUp(db: Truba): Promise<void> {
   await createQueues(db);
-  await db.sessions(cart).create({ alter: true });
+  await db.sessions(cart).create();
   const { schedules } = db.queue(reports);
   await schedules.create("sales", { title: "Sales" }, { cron: "*/20 * * * * *" });
   await schedules.create("nightly", { title: "Accounts" }, { cron: "0 3 * * *" });

@@ -2,7 +2,7 @@
 import { errorText } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import { shown } from "../../base/shown-value.ts";
-import type { RawIn } from "../../client/definitions.ts";
+import type { RawIn } from "../../client/values.ts";
 import { PushEachError } from "../../client/queues/push-each-error.ts";
 import type { PushItem } from "../../client/queues/push-items.ts";
 import { checkedJson } from "../../documents/document-change.ts";

@@ -7,6 +7,7 @@ import type { HeldTask } from "./held-task.ts";
 import type { LeaseKeeper } from "./lease-keeper.ts";
 import { atLeastOne, type NamesOf } from "../options.ts";
 import { type Task, type TaskCodecs, taskOf } from "./task.ts";
+import type { DefinedQueue } from "./queue-creation.ts";
 import { PrefetchWindow } from "./prefetch-window.ts";
 import { TaskFeed } from "./task-feed.ts";
 
@@ -29,6 +30,7 @@ export const consumeNames: NamesOf<ConsumeOptions> = { prefetch: true, lease: tr
 export interface ConsumerParts<Out> extends TaskCodecs<Out> {
   readonly caller: Caller;
   readonly keeper: LeaseKeeper;
+  readonly definition: DefinedQueue;
   /** True if the queue has a concurrency or rate limit, which prefetched tasks would use up. */
   readonly isLimited: boolean;
   readonly running: Set<Running>;

@@ -1,69 +1,82 @@
 /** Creates a queue, or brings an existing one up to its definition. */
 import { hasCode, TrubaError } from "../../base/errors.ts";
-import type { RequestOf } from "../../protocol/verbs/requests.ts";
+import { present } from "../../base/present.ts";
 import { slotOfName } from "../../slots/slots.ts";
-import type { Caller, TurnOptions } from "../caller.ts";
-import { warnOfIgnoredSettings } from "../definition-hints.ts";
+import { type Caller, type CallLimits, isNodeFull, type TurnOptions } from "../caller.ts";
+import { declarationOf } from "../declaration.ts";
+import type { QueueDefinition } from "../definitions.ts";
 import type { CreateOptions } from "./queue-options.ts";
 import { restoredDefaults } from "./queue-policies.ts";
 
-type Defined = RequestOf<"queue.alter">;
+export type DefinedQueue = Pick<QueueDefinition<never>, "name" | "settings" | "named">;
 
 /** Returns whether the queue was created. */
 export function createQueue(
   caller: Caller,
-  defined: Defined,
+  defined: DefinedQueue,
   options: CreateOptions,
 ): Promise<boolean> {
-  if (options.alter !== true) return create(caller, defined, options);
-  // Later writes must not come between the create and the alter.
+  if (options.alter !== true && !namesSettings(defined)) return create(caller, defined, options);
+  // Later writes must not come between the create and the changes.
   const send = (_: unknown, turn: CreateOptions & TurnOptions) => create(caller, defined, turn);
-  return caller.unready.inTurn([slotOfName(defined.queue)], undefined, options, send, () => true);
+  return caller.unready.inTurn([slotOfName(defined.name)], undefined, options, send, () => true);
+}
+
+/** Whether a worker must call {@link applyDefinition}. */
+export function namesSettings(defined: DefinedQueue): boolean {
+  return defined.named !== undefined || hasPriorities(defined);
+}
+
+/** For a worker, which can serve the queue whatever its priorities are. Rejects with NOQUEUE. */
+export async function applyDefinition(
+  caller: Caller,
+  defined: DefinedQueue,
+  limited: CallLimits,
+): Promise<void> {
+  await caller.declarations.apply(declarationOf(defined), limited.signal);
+  if (!hasPriorities(defined)) return;
+  await addPriorities(caller, defined, limited).catch((error: unknown) => {
+    if (!hasCode(error, "QUEUEEXISTS") && !isNodeFull(error)) throw error;
+  });
 }
 
 async function create(
   caller: Caller,
-  defined: Defined,
+  defined: DefinedQueue,
   options: CreateOptions & TurnOptions,
 ): Promise<boolean> {
+  const { name: queue, settings } = defined;
   const { ifAbsent = true, alter = false, signal, hasTurn } = options;
+  let created = false;
   try {
-    const { created } = await caller.call("queue.create", { ...defined, ifAbsent }, options);
-    if (created) return true;
+    ({ created } = await caller.call("queue.create", { queue, ...settings, ifAbsent }, options));
   } catch (error) {
-    const exists = hasCode(error, "QUEUEEXISTS");
-    if (!exists || !ifAbsent || !alter) throw error;
-    await addPriorities(caller, defined, options);
-    return false;
+    if (!hasCode(error, "QUEUEEXISTS") || !ifAbsent) throw error;
+    await addPriorities(caller, defined, { signal, hasTurn });
   }
-  // The queue may have more priorities than the definition, and keeps them.
-  const { implementation: _, order: __, priorityMin: ___, priorityMax: ____, ...own } = defined;
-  if (alter)
-    await caller.call("queue.alter", { ...restoredDefaults(), ...own }, { signal, hasTurn });
-  else await compareSettings(caller, own, options);
-  return false;
+  if (alter && !created) {
+    // The queue may have more priorities than the definition, and keeps them.
+    const { implementation: _, order: __, priorityMin: ___, priorityMax: ____, ...own } = settings;
+    await caller.call("queue.alter", { queue, ...restoredDefaults(), ...own }, { signal, hasTurn });
+  }
+  const target = { type: "queue", name: queue } as const;
+  await caller.declarations.afterCreate(target, declarationOf(defined), { created, alter, signal });
+  return created;
 }
 
-async function compareSettings(
-  caller: Caller,
-  { queue, ...defined }: Defined,
-  { signal }: CreateOptions,
-): Promise<void> {
-  if (Object.keys(defined).length === 0) return;
-  // The call has succeeded, so a failure here only costs the warning.
-  const stored = await caller.call("queue.stats", { queue }, { signal }).catch(() => defined);
-  const remedy = "to apply the definition, call create({ alter: true })";
-  warnOfIgnoredSettings(caller, { of: `queue "${queue}"`, defined, stored }, remedy);
+function hasPriorities({ settings }: DefinedQueue): boolean {
+  return settings.implementation !== "fifo";
 }
 
-/** Also sets the policies. Rejects with QUEUEEXISTS if the queue cannot have these priorities. */
+/** Rejects with QUEUEEXISTS if the queue cannot have these priorities. */
 async function addPriorities(
   caller: Caller,
-  defined: Defined,
-  { signal, hasTurn }: TurnOptions,
+  { name, settings }: DefinedQueue,
+  options: TurnOptions,
 ): Promise<void> {
-  const request = { order: "lowest", ...restoredDefaults(), ...defined } as const;
-  await caller.call("queue.alter", request, { signal, hasTurn }).catch((cause: unknown) => {
+  const { implementation, order = "lowest", priorityMin, priorityMax } = settings;
+  const request = { queue: name, order, ...present({ implementation, priorityMin, priorityMax }) };
+  await caller.call("queue.alter", request, options).catch((cause: unknown) => {
     if (!hasCode(cause, "BADPRIORITYRANGE")) throw cause;
     throw new TrubaError("QUEUEEXISTS", cause.message, { cause });
   });

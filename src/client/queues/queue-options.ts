@@ -128,8 +128,8 @@ export interface CreateOptions extends WriteOptions {
   /** If false, an existing queue always causes QUEUEEXISTS. Default true. */
   readonly ifAbsent?: boolean | undefined;
   /**
-   * Updates an existing queue to match the definition. Omitted settings return to their defaults.
-   * Tasks are kept. Default false.
+   * Also resets the settings that the definition omits, or that an operator has changed. Tasks are
+   * kept. Default false.
    */
   readonly alter?: boolean | undefined;
 }

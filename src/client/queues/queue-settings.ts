@@ -20,7 +20,10 @@ export interface KeepDead {
   readonly count?: number | undefined;
 }
 
-/** Settings of a queue, for `queue`. */
+/**
+ * Settings of a queue, for `queue`. `create` and `work` apply those that are named. A setting that
+ * is left out stays as it is; `null` removes it.
+ */
 export interface QueueOptions<
   S extends SchemaOrNone = undefined,
   R extends SchemaOrNone = undefined,
@@ -32,8 +35,8 @@ export interface QueueOptions<
    */
   readonly result?: R;
   /**
-   * The allowed priorities: any signed 64-bit number, or a range. To add priorities to an existing
-   * queue, call `create({ alter: true })`. Default: none, so FIFO.
+   * The allowed priorities: any signed 64-bit number, or a range. A queue can gain priorities, but
+   * never loses any. Default: none, so FIFO.
    */
   readonly priorities?: "any" | { readonly min: Int64; readonly max: Int64 } | undefined;
   /**
@@ -42,9 +45,9 @@ export interface QueueOptions<
    */
   readonly order?: QueueOrder | undefined;
   /** The maximum number of waiting, delayed and leased tasks (QUEUEFULL). Default: no limit. */
-  readonly maxSize?: number | undefined;
+  readonly maxSize?: number | null | undefined;
   /** The maximum size of a task, in bytes (PAYLOADTOOLARGE). Default 1 MiB. */
-  readonly maxPayload?: number | undefined;
+  readonly maxPayload?: number | null | undefined;
   /** How long a consumer may hold a task, at least 100 ms. Default 30 s. */
   readonly lease?: Duration | undefined;
   /** The number of deliveries after which a task is dead; 0 = unlimited. Default 20. */
@@ -53,31 +56,31 @@ export interface QueueOptions<
    * How often a task may lose its worker or lease without using up an attempt. One more loss makes
    * the task dead. Default: each loss counts towards `maxDeliveries`.
    */
-  readonly maxLosses?: number | undefined;
+  readonly maxLosses?: number | null | undefined;
   /**
    * Limits the age and number of dead tasks, as in `{ for: "7d", count: 1000 }`. The oldest are
    * removed. Not with `deadLetter`. Default: all stay.
    */
-  readonly keepDead?: KeepDead | undefined;
+  readonly keepDead?: KeepDead | null | undefined;
   /**
    * The queue that a task moves to atomically when it dies. `true` derives a name from the
    * queue's own. Default: dead tasks stay.
    */
-  readonly deadLetter?: string | true | undefined;
+  readonly deadLetter?: string | true | null | undefined;
   /** How long the dedup id of a push is remembered. Default 5 min. */
   readonly dedupWindow?: Duration | undefined;
   /** The maximum number of tasks leased at a time, across all consumers. Default: no limit. */
-  readonly concurrency?: number | undefined;
+  readonly concurrency?: number | null | undefined;
   /**
    * The maximum number of tasks of one `group` that are leased at a time. With this option, a
    * delayed or failed task does not block its group. Default: one at a time, strictly in push
    * order.
    */
-  readonly groupConcurrency?: number | undefined;
+  readonly groupConcurrency?: number | null | undefined;
   /** The maximum number of deliveries per period, across all consumers. Default: no limit. */
-  readonly rate?: Rate | undefined;
+  readonly rate?: Rate | null | undefined;
   /** How long events and results are kept, 1 s to 30 days. Default: none; 1 h with `result`. */
-  readonly keep?: Duration | undefined;
+  readonly keep?: Duration | null | undefined;
   /**
    * Keeps done tasks and their values until `keep` has passed. With this option, `keep` defaults to
    * 1 h. Default false.
@@ -87,7 +90,7 @@ export interface QueueOptions<
    * How many of the newest events and results are kept, 2 to a million. A done task that is kept
    * retains its event beyond this limit. Default: a million.
    */
-  readonly maxEvents?: number | undefined;
+  readonly maxEvents?: number | null | undefined;
 }
 
 /** The settings that `alter` may change; `undefined` keeps a setting, `null` removes it. */

@@ -115,15 +115,14 @@ export class Queue<In, Out = In, Result = unknown, ResultInput = unknown> {
   }
 
   /**
-   * Creates the queue unless it exists; true if it was created. With `alter: true` an existing
-   * queue takes the definition's settings, and gains its priorities. Without it, settings that
-   * differ are logged. Rejects with QUEUEEXISTS if the queue is left without some of the
-   * priorities, or has another order.
-   * @example await emails.create({ alter: true }); // at each start of the program
+   * Creates the queue unless it exists; true if it was created. An existing queue takes the
+   * settings, priorities and schedules that the definition names. Rejects with QUEUEEXISTS if the
+   * queue would have to lose priorities, or has another order.
+   * @example await emails.create(); // at each start of the program
    */
   async create(options?: CreateOptions): Promise<boolean> {
     const given = optionsOf(options, createNames, "create");
-    return createQueue(this.#caller, { queue: this.name, ...this.#definition.settings }, given);
+    return createQueue(this.#caller, this.#definition, given);
   }
 
   /**
@@ -144,7 +143,9 @@ export class Queue<In, Out = In, Result = unknown, ResultInput = unknown> {
    */
   async delete(options?: WriteOptions): Promise<boolean> {
     const limited = optionsOf(options, writeNames, "delete");
-    return (await this.#caller.call("queue.delete", { queue: this.name }, limited)).deleted;
+    const { deleted } = await this.#caller.call("queue.delete", { queue: this.name }, limited);
+    this.#caller.declarations.forget({ type: "queue", name: this.name });
+    return deleted;
   }
 
   /**
@@ -548,9 +549,18 @@ export class Queue<In, Out = In, Result = unknown, ResultInput = unknown> {
   }
 
   get #parts(): ConsumerParts<Out> {
-    const { name, values, results, settings } = this.#definition;
+    const definition = this.#definition;
+    const { name, values, results, settings } = definition;
     const isLimited = typeof (settings.concurrency ?? settings.rate) === "number";
     const keeper = this.#keepers.of(name);
-    return { caller: this.#caller, keeper, running: this.#running, values, results, isLimited };
+    return {
+      caller: this.#caller,
+      keeper,
+      running: this.#running,
+      definition,
+      values,
+      results,
+      isLimited,
+    };
   }
 }

@@ -10,20 +10,15 @@ export type SettingsCheck = [
   None<Exclude<OptionName, keyof QueueChanges>>,
   None<Exclude<OptionName, keyof QueueOptions | "onDead">>,
   None<Exclude<keyof QueueChanges | keyof QueueOptions, OptionName | "schema" | "result">>,
-  None<TooNarrow<QueueChanges, never>>,
-  // A definition omits a setting instead of giving `null`.
-  None<TooNarrow<QueueOptions, null>>,
+  None<TooNarrow<QueueChanges>>,
+  None<TooNarrow<QueueOptions>>,
 ];
 
 type None<Names extends never> = Names;
 
-type TooNarrow<Public, LeftOut> = keyof {
+type TooNarrow<Public> = keyof {
   [
-    Option in keyof PlainOptions & keyof Public as Exclude<
-      PolicyValues[PlainOptions[Option]],
-      LeftOut
-    > extends Public[Option]
-      ? never
-      : Option
+    Option in keyof PlainOptions &
+      keyof Public as PolicyValues[PlainOptions[Option]] extends Public[Option] ? never : Option
   ]: true;
 };

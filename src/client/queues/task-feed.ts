@@ -24,6 +24,8 @@ export interface TaskFeedOptions {
   readonly detached?: boolean | undefined;
   /** How many more tasks could start now, given `started` unsettled ones. */
   freeHandlers(started: number): number;
+  /** The feed subscribes only at its first `resume`. */
+  readonly isSuspended?: boolean;
 }
 
 export class TaskFeed implements TaskHolder {
@@ -62,7 +64,7 @@ export class TaskFeed implements TaskHolder {
       ...present({ leaseMs: optionalMs(options.lease, "lease"), name, isolates: options.isolates }),
     };
     keeper.usersCount++;
-    this.resume();
+    if (options.isSuspended !== true) this.resume();
   }
 
   get bufferedCount(): number {

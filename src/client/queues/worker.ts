@@ -24,6 +24,7 @@ import type { HeldTask } from "./held-task.ts";
 import { atLeastOne, functionGiven, type NamesOf } from "../options.ts";
 import { nackFields, resultForRun, Task, taskOf } from "./task.ts";
 import { PrefetchWindow } from "./prefetch-window.ts";
+import { applyDefinition, namesSettings } from "./queue-creation.ts";
 import { type BatchPlan, TaskBatches } from "./task-batches.ts";
 import { TaskFeed } from "./task-feed.ts";
 import { processing } from "../traced-caller.ts";
@@ -161,12 +162,14 @@ export class Worker<Out> extends HandlerPool<Task<unknown>> {
       isolates: isolate,
       detached,
       freeHandlers: () => this.#freeHandlers,
+      isSuspended: namesSettings(parts.definition),
     };
     this.#feed = new TaskFeed(parts, feed, {
       ready: () => this.#fill(),
       ended: (error) => (hasCode(error, "NOQUEUE") ? this.#awaitQueue(error) : this.fail(error)),
     });
     this.#hooks = onDead && this.#startHooks(onDead);
+    if (feed.isSuspended) this.#awaitQueue();
     this.start();
   }
 
@@ -219,11 +222,11 @@ export class Worker<Out> extends HandlerPool<Task<unknown>> {
   }
 
   /** Running tasks of a deleted queue go on. No later task has their numbers, so they settle none. */
-  #awaitQueue(missing: Error): void {
+  #awaitQueue(missing?: Error): void {
     if (this.#awaitsQueue) return;
     this.#awaitsQueue = true;
     this.suspend("missing", true);
-    this.reportMissing(missing);
+    if (missing !== undefined) this.reportMissing(missing);
     this.awaitSource((limited) => this.#prepareQueue(limited)).then(
       () => {
         this.#awaitsQueue = false;
@@ -233,12 +236,19 @@ export class Worker<Out> extends HandlerPool<Task<unknown>> {
     );
   }
 
-  /** Runs before the worker takes a task of a queue that was missing. Rejects while it still is. */
+  /** A new queue of this name has none of the settings that were declared for the old one. */
+  protected override reportMissing(error: Error): void {
+    this.#parts.caller.declarations.forget({ type: "queue", name: this.#parts.keeper.queue });
+    super.reportMissing(error);
+  }
+
+  /** The worker takes no task before its definition applies. Rejects while the queue is missing. */
   async #prepareQueue(limited: CallLimits): Promise<void> {
     const { caller, keeper } = this.#parts;
     const request = { queue: keeper.queue };
     // A read comes first, so that waiting writes nothing to the log.
     await caller.call("queue.count", request, limited);
+    await applyDefinition(caller, this.#parts.definition, limited);
     if (this.#hooks !== undefined) await caller.call("queue.ondead", request, limited);
   }
 

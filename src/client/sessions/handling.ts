@@ -1,9 +1,10 @@
 /** Runs a handler for each due session of a kind, step by step, until it is deleted or stored. */
-import { TrubaError } from "../../base/errors.ts";
+import { hasCode, TrubaError } from "../../base/errors.ts";
 import type { DeliveredSession } from "../../protocol/verbs/requests.ts";
 import type { Attempt, HandlerContext } from "../attempt.ts";
 import type { BackoffOptions } from "../backoff.ts";
 import { isNodeFull } from "../caller.ts";
+import type { Declaration } from "../declaration.ts";
 import type { Duration } from "../duration.ts";
 import type { HeldSession } from "./held-session.ts";
 import { repeatsUsedUp } from "./session-keeper.ts";
@@ -61,6 +62,7 @@ export type SessionHandler<In, Out = In> = (
 
 export interface HandlingParts<In, Out> extends SessionPoolParts {
   readonly values: ValueCodec<In, Out>;
+  readonly declaration?: Declaration | undefined;
 }
 
 /** A running handler. It stops on request, when its signal aborts, or when the database closes. */
@@ -96,14 +98,22 @@ export class Handling<In, Out = In> extends SessionPool<Session<never, unknown>>
     void this.useSilence(this.#awaitKind()).then(() => (this.#seeksKind = false));
   }
 
-  /** Resolves with the kind's silence timeout in ms, once the kind exists. */
+  /** Resolves with the kind's silence timeout in ms, once the kind exists and has its settings. */
   #awaitKind(): Promise<number> {
-    const { keeper, kind: name } = this.#parts;
+    const { keeper, kind: name, declaration } = this.#parts;
+    const { declarations } = keeper.caller;
     return this.awaitSource(async (limited) => {
       const { kinds } = await keeper.caller.call("session.kinds", {}, limited);
       const named = kinds.filter(({ kind }) => kind === name);
-      if (named.length > 0) return Math.min(...named.map(({ silenceMs }) => silenceMs));
-      throw new TrubaError("NOKIND", `session kind "${name}" does not exist`);
+      if (named.length === 0) {
+        declarations.forget({ type: "kind", name });
+        throw new TrubaError("NOKIND", `session kind "${name}" does not exist`);
+      }
+      await declarations.apply(declaration, limited.signal)?.catch((error: unknown) => {
+        // The sessions of a closed kind are still delivered.
+        if (!hasCode(error, "KINDCLOSED")) throw error;
+      });
+      return Math.min(...named.map(({ silenceMs }) => silenceMs));
     });
   }
 

@@ -24,7 +24,7 @@ export abstract class SessionPool<Subject> extends HandlerPool<Subject> {
   #subscription: Subscription | undefined;
   /** Each with the subscription that has delivered it. */
   readonly #held = new YoungMap<HeldSession, Subscription>();
-  #touchEveryMs: number | undefined;
+  #silenceMs: number | undefined;
   #drained = Promise.resolve();
 
   constructor(parts: SessionPoolParts, of: string, options: PoolOptions<Subject>) {
@@ -61,11 +61,11 @@ export abstract class SessionPool<Subject> extends HandlerPool<Subject> {
     void this.useSilence(silenceOf());
   }
 
-  /** The timeout applies to the sessions that are taken from then on. This never rejects. */
+  /** The timeout applies to the sessions whose deliveries name none. This never rejects. */
   protected useSilence(silence: Promise<number>): Promise<void> {
     return silence.then(
       (silenceMs) => {
-        this.#touchEveryMs = silenceMs / heartbeatsPerSilence;
+        this.#silenceMs = silenceMs;
         this.takeWork();
       },
       (error: unknown) => this.fail(error as Error),
@@ -91,7 +91,7 @@ export abstract class SessionPool<Subject> extends HandlerPool<Subject> {
   protected abstract kindMissing(): void;
 
   protected takeWork(): void {
-    if (!this.mayStart || this.#touchEveryMs === undefined) return;
+    if (!this.mayStart || this.#silenceMs === undefined) return;
     if (this.#subscription !== undefined) return this.#subscription.scheduleFlush();
     const { keeper } = this.#parts;
     const { channel } = keeper.caller;
@@ -101,7 +101,7 @@ export abstract class SessionPool<Subject> extends HandlerPool<Subject> {
       subscribe: (credit, sink) =>
         channel.sessions({ kinds: [this.takenKind()], credit, isolates: true }, sink),
       items: (sessions) => {
-        for (const one of sessions) this.#take(one, must(this.#touchEveryMs), subscription);
+        for (const one of sessions) this.#take(one, subscription);
       },
       // A session's credit returns only after its last write.
       settled: () => Promise.resolve(),
@@ -118,7 +118,9 @@ export abstract class SessionPool<Subject> extends HandlerPool<Subject> {
     this.#subscription = subscription;
   }
 
-  #take(delivered: DeliveredSession, touchEveryMs: number, from: Subscription): void {
+  #take(delivered: DeliveredSession, from: Subscription): void {
+    // Another process may have declared another timeout since this pool has started.
+    const touchEveryMs = (delivered.silenceMs ?? must(this.#silenceMs)) / heartbeatsPerSilence;
     const held = this.#parts.keeper.hold(delivered, { detached: false, touchEveryMs });
     this.#held.set(held, from);
     const round = delivered.alone === true ? undefined : this.isolation.beginWork();

@@ -14,7 +14,7 @@ import type {
 } from "../../protocol/results/session-results.ts";
 import type { RequestOf, ResponseOf } from "../../protocol/verbs/requests.ts";
 import { type CallLimits, limitNames, writeNames, type WriteOptions } from "../caller.ts";
-import { warnOfIgnoredSettings } from "../definition-hints.ts";
+import { declarationOf } from "../declaration.ts";
 import type { SessionDefinition } from "../definitions.ts";
 import { type Duration, optionalDelayMs, type Time } from "../duration.ts";
 import type { Running } from "../feed-reader.ts";
@@ -77,7 +77,7 @@ export function signalRequest(kind: string, id: string): RequestOf<"session.sign
 
 /** Options of `create`. */
 export interface CreateKindOptions extends WriteOptions {
-  /** Updates an existing kind to match the definition, including defaults. Default false. */
+  /** Also resets the settings that the definition omits, or an operator has changed. Default false. */
   readonly alter?: boolean | undefined;
 }
 
@@ -153,10 +153,10 @@ export class Sessions<In, Out = In> {
   }
 
   /**
-   * Creates the kind unless it exists; true if it was created. A kind in a node's configuration
-   * keeps the settings that it has there. Settings that still differ are logged. Rejects with EXISTS
-   * if another kind has its number.
-   * @example await checkouts.create({ alter: true }); // at each start of the program
+   * Creates the kind unless it exists; true if it was created. An existing kind takes the settings
+   * that the definition names, unless a node's configuration has that kind. Rejects with EXISTS if
+   * another kind has its number.
+   * @example await checkouts.create(); // at each start of the program
    */
   async create(options?: CreateKindOptions): Promise<boolean> {
     const given = optionsOf(options, { alter: true, ...writeNames }, "create");
@@ -164,19 +164,12 @@ export class Sessions<In, Out = In> {
     const request = { kind, ...settings, ...present({ alter: given.alter }) };
     const { caller } = this.#keeper;
     const { created } = await caller.call("session.createkind", request, given);
-    if (created || Object.keys(settings).length === 0) return created;
-    // The call has succeeded, so a failure here only costs the warning.
-    const listed = await caller.call("session.kinds", {}, { signal: given.signal }).catch(() => {});
-    const stored = listed?.kinds.find((each) => each.kind === kind && !each.closed) ?? settings;
-    const remedy = given.alter
-      ? "change them in the configuration of the node that has this kind"
-      : "to apply the definition, call create({ alter: true })";
-    warnOfIgnoredSettings(
-      caller,
-      { of: `session kind "${kind}"`, defined: settings, stored },
-      remedy,
-    );
-    return false;
+    const target = { type: "kind", name: kind } as const;
+    await caller.declarations.afterCreate(target, declarationOf(this.#definition), {
+      ...given,
+      created,
+    });
+    return created;
   }
 
   /**
@@ -192,7 +185,7 @@ export class Sessions<In, Out = In> {
     const given = optionsOf(options, newNames, "new");
     const { tag, detached = false } = given;
     const { caller } = this.#keeper;
-    const { data: bytes } = await caller.unready.checked(this.#dataOf(data), given.signal);
+    const { data: bytes } = await this.#firstRecord(data, given);
     const request = {
       kind: this.kind,
       ...present({ data: bytes, tag, detached: detached || undefined }),
@@ -232,7 +225,7 @@ export class Sessions<In, Out = In> {
     const { caller } = this.#keeper;
     const request = {
       ...startRequest(this.kind, given),
-      ...(await caller.unready.checked(this.#dataOf(data), given.signal)),
+      ...(await this.#firstRecord(data, given)),
     };
     if (tx !== undefined) return caller.insert(tx, { verb: "session.new", request });
     return (await caller.call("session.new", request, given)).session;
@@ -287,7 +280,14 @@ export class Sessions<In, Out = In> {
       "handle",
     );
     const { values } = this.#definition;
-    const parts = { keeper: this.#keeper, kind: this.kind, values, running: this.#running };
+    const declaration = declarationOf(this.#definition);
+    const parts = {
+      keeper: this.#keeper,
+      kind: this.kind,
+      values,
+      declaration,
+      running: this.#running,
+    };
     return new Handling(parts, optionsOf(options, handleNames, "handle"), handler);
   }
 
@@ -349,8 +349,20 @@ export class Sessions<In, Out = In> {
    */
   async closeKind(options?: WriteOptions): Promise<boolean> {
     const limited = optionsOf(options, writeNames, "closeKind");
-    return (await this.#keeper.caller.call("session.closekind", { kind: this.kind }, limited))
-      .closed;
+    const { caller } = this.#keeper;
+    const { closed } = await caller.call("session.closekind", { kind: this.kind }, limited);
+    caller.declarations.forget({ type: "kind", name: this.kind });
+    return closed;
+  }
+
+  /** Resolves once the record is checked, and the definition applies. */
+  #firstRecord(record: In | undefined, { signal }: CallLimits) {
+    const { unready, declarations } = this.#keeper.caller;
+    return declarations.before(
+      unready.checked(this.#dataOf(record), signal),
+      declarationOf(this.#definition),
+      signal,
+    );
   }
 
   #dataOf(record: In | undefined): { data?: Uint8Array } | Promise<{ data?: Uint8Array }> {

@@ -2,7 +2,8 @@
 import type { Recorded } from "../../base/json.ts";
 import type { Int64 } from "../../protocol/verbs/field.ts";
 import type { BackoffOptions } from "../backoff.ts";
-import type { QueueDefinition, RawIn } from "../definitions.ts";
+import type { QueueDefinition } from "../definitions.ts";
+import type { RawIn } from "../values.ts";
 import type { Duration, Time } from "../duration.ts";
 import type { Group, Synchronous } from "../group.ts";
 import type {

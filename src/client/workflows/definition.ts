@@ -6,11 +6,14 @@ import { shown } from "../../base/shown-value.ts";
 import { refuseSurplus } from "../../base/surplus-arguments.ts";
 import type { RequestOf } from "../../protocol/verbs/requests.ts";
 import type { WorkflowSettings } from "../../protocol/results/workflow-results.ts";
+import { type Declaration, namedBy, type WithSchedules } from "../declaration.ts";
 import { type Duration, optionalDelayMs, optionalMs } from "../duration.ts";
 import { jsonText } from "../json-value.ts";
 import { nameGiven, type NamesOf, optionsOf } from "../options.ts";
 import { keepLimitsOf } from "../queues/queue-policies.ts";
+import { sharedByFirings } from "../schedule-settings.ts";
 import { SchemaValues } from "../schema-values.ts";
+import { pooledBytes } from "../values.ts";
 import { type OnExhausted, onExhaustedGiven } from "./on-exhausted.ts";
 
 export type Schema = StandardSchemaV1 | undefined;
@@ -87,7 +90,10 @@ export type EventTypes<Types> = Types extends { readonly events: ValueTypes }
   ? Types["events"]
   : ValueTypes;
 
-/** Settings of a workflow, for {@link workflow}. A value without a schema is any JSON. */
+/**
+ * Settings of a workflow, for {@link workflow}. A value without a schema is any JSON. `work` and
+ * `start` apply the settings that are named. One that is left out stays as it is.
+ */
 export interface WorkflowOptions<
   Input extends Schema = undefined,
   Result extends Schema = undefined,
@@ -133,12 +139,13 @@ export interface WorkflowOptions<
    */
   readonly keepBytes?: number | undefined;
   /**
-   * Removes failed runs after a time or beyond a count, as in `{ for: "7d" }`. Default: they stay.
+   * Removes failed runs after a time or beyond a count, as in `{ for: "7d" }`. Default `null`: they
+   * stay.
    *
    * Like `remove`, it frees the id. It spares a run with unconsumed signals or with steps to undo,
    * and a child whose parent may still retry or cancel it.
    */
-  readonly keepFailed?: KeepFailed | undefined;
+  readonly keepFailed?: KeepFailed | null | undefined;
   /**
    * The maximum size of a run's history in bytes, up to 14 MiB. A run that exceeds it fails before
    * its next call. A value above the default also raises the limit of 4,096 calls. Default 4 MiB.
@@ -156,7 +163,8 @@ export interface KeepFailed {
   readonly count?: number | undefined;
 }
 
-type AnyOptions = WorkflowOptions<Schema, Schema, Schemas, Schema, QuestionSchemas>;
+type AnyOptions = WorkflowOptions<Schema, Schema, Schemas, Schema, QuestionSchemas> &
+  WithSchedules<unknown>;
 
 const workflowNames: NamesOf<AnyOptions> = {
   input: true,
@@ -169,9 +177,10 @@ const workflowNames: NamesOf<AnyOptions> = {
   version: true,
   keep: true,
   keepBytes: true,
-  keepFailed: true,
+  keepFailed: "nullable",
   maxBytes: true,
   silence: true,
+  schedules: true,
 };
 
 /** One value of a workflow as JSON text. Methods reject with TrubaError BADVALUE. */
@@ -216,6 +225,11 @@ export class WorkflowValue {
     return this.#values === undefined ? json : this.#values.constantText(json, why);
   }
 
+  /** @internal For the input of a schedule's runs. */
+  async schedulePayload(value: unknown): Promise<Uint8Array> {
+    return pooledBytes((await this.encodeConstant(value, sharedByFirings)) ?? "");
+  }
+
   /** @internal The schema's output for a parsed value. */
   async check(value: unknown): Promise<unknown> {
     return this.checkNow(value);
@@ -234,6 +248,8 @@ export interface WorkflowDefinition<Types extends WorkflowTypes = WorkflowTypes>
   readonly input: WorkflowValue;
   readonly result: WorkflowValue;
   readonly events: WorkflowValue;
+  /** @internal Absent if it names no setting but its version, and no schedules. */
+  readonly named: Declaration | undefined;
   /** @internal */
   readonly onExhausted: OnExhausted | undefined;
   /** @internal Throws TrubaError BADVALUE for a name that its schemas lack. */
@@ -258,31 +274,32 @@ export function workflow<
   Questions extends QuestionSchemas = undefined,
 >(
   name: string,
-  options?: WorkflowOptions<Input, Result, Signals, Events, Questions>,
+  options?: WorkflowOptions<Input, Result, Signals, Events, Questions> &
+    WithSchedules<SchemaTypes<Input>["in"]>,
 ): WorkflowDefinition<WithQuestions<TypesOfSchemas<Input, Result, Signals, Events>, Questions>> {
   refuseSurplus("workflow", 2, arguments);
   const of = `workflow "${nameGiven(name, "the name of a workflow")}"`;
   const given = optionsOf<AnyOptions>(options, workflowNames, of);
-  const { signals, version = 1, keepBytes, maxBytes, eventsBytes } = given;
-  const keepMs = optionalMs(given.keep, `keep of ${of}`);
-  const failed =
-    given.keepFailed === undefined
-      ? undefined
-      : keepLimitsOf(given.keepFailed, "keepFailed", `of ${of}`);
-  const silenceMs = optionalMs(given.silence, `silence of ${of}`);
+  const { signals, version = 1, keepFailed, keepBytes, maxBytes, eventsBytes } = given;
+  const limited = present({
+    keepMs: optionalMs(given.keep, `keep of ${of}`),
+    keepBytes,
+    maxBytes,
+    silenceMs: optionalMs(given.silence, `silence of ${of}`),
+    eventsBytes,
+  });
+  const { forMs, count } = keepFailed ? keepLimitsOf(keepFailed, "keepFailed", `of ${of}`) : {};
+  const failed = { keepFailedMs: forMs ?? null, keepFailedCount: count ?? null };
+  const input = new WorkflowValue(given.input, `the input of ${of}`);
   return {
     name,
-    settings: present({
-      version,
-      keepMs,
-      keepBytes,
-      maxBytes,
-      silenceMs,
-      eventsBytes,
-      keepFailedMs: failed?.forMs,
-      keepFailedCount: failed?.count,
-    }),
-    input: new WorkflowValue(given.input, `the input of ${of}`),
+    settings: { version, ...limited, ...present({ keepFailedMs: forMs, keepFailedCount: count }) },
+    named: namedBy(
+      { type: "workflow", name, version },
+      { ...limited, ...(keepFailed !== undefined && failed) },
+      { schedules: given.schedules, payloadOf: (value) => input.schedulePayload(value) },
+    ),
+    input,
     result: new WorkflowValue(given.result, `the result of ${of}`),
     events: new WorkflowValue(given.events, `an event of ${of}`),
     onExhausted: onExhaustedGiven(given.onExhausted, of),

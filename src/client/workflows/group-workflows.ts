@@ -1,6 +1,7 @@
 /** The operations of an atomic group on the runs of a workflow. */
 import { guardMethods } from "../../base/surplus-arguments.ts";
 import type { Started } from "../../protocol/results/workflow-results.ts";
+import { declarationOf } from "../declaration.ts";
 import type { Later, RecordOne } from "../group-operations.ts";
 import { optionsOf } from "../options.ts";
 import {
@@ -37,7 +38,14 @@ export class GroupWorkflows<Types extends WorkflowTypes> {
     const { id = given.group } = given;
     const request = startRequest(this.#definition, input, given);
     const key = id === undefined ? id : { text: id, of: "run" };
-    return this.#record({ verb: "workflow.start", request, key, orderedWith: given.group });
+    const declaration = declarationOf(this.#definition);
+    return this.#record({
+      verb: "workflow.start",
+      request,
+      key,
+      orderedWith: given.group,
+      declaration,
+    });
   }
 
   /**
@@ -56,6 +64,7 @@ export class GroupWorkflows<Types extends WorkflowTypes> {
     optionsOf(options, { start: true }, "signal in a group");
     const start = options?.start;
     const request = signalRequest(this.#definition, { id, name, start }, value);
-    this.#record({ verb: "workflow.signal", request, key: { text: id, of: "run" } });
+    const declaration = start === undefined ? undefined : declarationOf(this.#definition);
+    this.#record({ verb: "workflow.signal", request, key: { text: id, of: "run" }, declaration });
   }
 }

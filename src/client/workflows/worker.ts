@@ -11,6 +11,7 @@ import type { RunInfo, WorkflowSettings } from "../../protocol/results/workflow-
 import { isFinished, workflowDefaults } from "../../protocol/verbs/workflow-fields.ts";
 import type { BackoffOptions } from "../backoff.ts";
 import { type CallLimits, isNodeFull, isTriedAgain, limitNames } from "../caller.ts";
+import { declarationOf } from "../declaration.ts";
 import type { Running } from "../feed-reader.ts";
 import type { HeldSession } from "../sessions/held-session.ts";
 import { functionGiven, type NamesOf, optionsOf } from "../options.ts";
@@ -166,14 +167,23 @@ export class WorkflowWorker extends SessionPool<FailingRun> {
     this.#defineLater();
   }
 
-  #define(): Promise<TrubaError | undefined> {
-    const { keeper, definition } = this.#host;
-    // The node supplies the defaults, since only it knows whether histories are on disk.
-    const request = { workflow: definition.name, ...definition.settings, alter: true };
-    return defineWhereAvailable(keeper.caller, request).catch((error: unknown) => {
+  /** Resolves with an error if the definition must be repeated. */
+  async #define(): Promise<TrubaError | undefined> {
+    const { keeper, definition, settings } = this.#host;
+    const { name } = definition;
+    const named = declarationOf(definition);
+    const fields = { ...named?.fields, workerVersion: settings.version };
+    const declaration = { ...named, target: { type: "workflow", name }, fields } as const;
+    try {
+      const refusal = await keeper.caller.declarations.applyAgain(declaration);
+      if (refusal?.code !== "NOTSUPPORTED") return refusal;
+      // The workflow must exist and have this version, even before the upgrade has finished.
+      const request = { workflow: name, ...definition.settings, alter: true };
+      return await defineWhereAvailable(keeper.caller, request);
+    } catch (error) {
       if (error instanceof TrubaError && (isNodeFull(error) || isTriedAgain(error))) return error;
       throw error;
-    });
+    }
   }
 
   /** Repeats the definition until every partition has it. The others' runs execute meanwhile. */

@@ -29,13 +29,14 @@ import {
   writeNames,
   type WriteOptions,
 } from "../caller.ts";
+import { declarationOf } from "../declaration.ts";
 import { type Duration, optionalMs } from "../duration.ts";
 import type { Running } from "../feed-reader.ts";
 import { jsonText } from "../json-value.ts";
 import type { SessionKeeper } from "../sessions/session-keeper.ts";
 import { handlerGiven, nameGiven, type NamesOf, optionsOf, switchGuard } from "../options.ts";
 import { readWithRetry, waitMs } from "../queues/queue-events.ts";
-import { Schedules, sharedByFirings } from "../schedules.ts";
+import { Schedules } from "../schedules.ts";
 import {
   type InboxReceipt,
   type InTransaction,
@@ -43,7 +44,7 @@ import {
   transactionNames,
 } from "../queues/transaction.ts";
 import type { AnyTransaction } from "../queues/transaction-libraries.ts";
-import { pooledBytes, textOf } from "../values.ts";
+import { textOf } from "../values.ts";
 import { type AskOptions, askRun } from "./asking.ts";
 import type { QuestionName, WorkflowFunction } from "./context.ts";
 import {
@@ -225,15 +226,14 @@ export class Workflows<Types extends WorkflowTypes = WorkflowTypes> {
   get schedules(): Schedules<Types["input"]["in"], Types["input"]["out"]> {
     const { name: workflow, input, settings } = this.#definition;
     const values = {
-      encode: async (value: unknown) =>
-        pooledBytes((await input.encodeConstant(value, sharedByFirings)) ?? ""),
+      encode: (value: unknown) => input.schedulePayload(value),
       decode: (bytes: Uint8Array) => input.check(parsed(textOf(bytes) || undefined)),
     };
     return new Schedules({ workflow }, values, this.#caller, { workflow, ...settings });
   }
 
   /**
-   * Runs the workflow's code for each run that is due, and stores the definition's settings. Not in
+   * Runs the workflow's code for each run that is due, and applies the definition's settings. Not in
    * browsers.
    * @example
    * await using worker = orders.work({ concurrency: 64 }, async (ctx) => {
@@ -276,14 +276,14 @@ export class Workflows<Types extends WorkflowTypes = WorkflowTypes> {
     // A retry with the same request id must be identical, so in that case the node picks the id.
     const { id = given.requestId === undefined ? newId() : undefined } = given;
     const named = present({ id: id === undefined ? id : nameGiven(id, "the id of a run"), group });
-    const request = startRequest(this.#definition, input, {
-      ...named,
-      ...present({ delay, timeout }),
-    });
+    const request = this.#declared(
+      startRequest(this.#definition, input, { ...named, ...present({ delay, timeout }) }),
+      given,
+    );
     const caller = this.#caller;
     if (tx === undefined && (id === given.id || group !== undefined))
-      return caller.callWhenReady("workflow.start", named, request, given);
-    const ready = await caller.unready.checked(request, given.signal);
+      return caller.callInTurn("workflow.start", named, request, given);
+    const ready = await request;
     if (tx === undefined)
       return caller.call("workflow.start", ready, { hasRandomId: true, ...given });
     return { id, ...(await caller.insert(tx, { verb: "workflow.start", request: ready })) };
@@ -328,10 +328,14 @@ export class Workflows<Types extends WorkflowTypes = WorkflowTypes> {
     const given = optionsOf(options, { start: true, ...writeNames }, "signal");
     // Unlike other options, `null` is a value here.
     const start = options?.start;
-    const { created = false, lastEvent = 0 } = await this.#caller.callWhenReady(
+    const named = runRequest(this.#definition, id);
+    const request = signalRequest(this.#definition, { id, name, start }, value);
+    const { created = false, lastEvent = 0 } = await this.#caller.callInTurn(
       "workflow.signal",
-      runRequest(this.#definition, id),
-      signalRequest(this.#definition, { id, name, start }, value),
+      named,
+      start === undefined
+        ? this.#caller.unready.checked(request, given.signal)
+        : this.#declared(request, given),
       given,
     );
     return start === undefined ? undefined : { id, created, lastEvent };
@@ -549,7 +553,9 @@ export class Workflows<Types extends WorkflowTypes = WorkflowTypes> {
    */
   async delete(options?: CallLimits): Promise<boolean> {
     const given = optionsOf(options, limitNames, "delete");
-    return (await this.#caller.call("workflow.delete", { workflow: this.name }, given)).deleted;
+    const { deleted } = await this.#caller.call("workflow.delete", { workflow: this.name }, given);
+    this.#caller.declarations.forget({ type: "workflow", name: this.name });
+    return deleted;
   }
 
   /**
@@ -561,6 +567,19 @@ export class Workflows<Types extends WorkflowTypes = WorkflowTypes> {
   async check(code: WorkflowFunction<Types>, options?: CallLimits): Promise<readonly BlockedRun[]> {
     const parts = { keeper: this.#keeper, definition: this.#definition };
     return checkRuns({ ...parts, code }, options);
+  }
+
+  /** Resolves with the request of a start, once that is checked and the definition applies. */
+  #declared<Request>(
+    request: Promise<Request>,
+    { signal }: CallLimits,
+  ): Request | Promise<Request> {
+    const { unready, declarations } = this.#caller;
+    return declarations.before(
+      unready.checked(request, signal),
+      declarationOf(this.#definition),
+      signal,
+    );
   }
 
   #call<Method extends "get" | "remove">(

@@ -5,6 +5,7 @@
  * A target is part of a row's key, so it is frozen like any rule of a state machine. It contains
  * nothing that may differ in a retry, such as a trace, an owner or a value.
  */
+import { declarationLayout } from "../definitions/declaration-operation.ts";
 import { OperationReader, codesOf, operationCodes, operationsIn } from "../operation.ts";
 import { readPushHeader } from "../queues/operations/push.ts";
 import { type NameRange, nameText, readName } from "../queues/operations/queue-admin.ts";
@@ -42,6 +43,11 @@ const newKind: TargetReader = (body) =>
 const newSchedule: TargetReader = ({ buffer, at, end }) =>
   `schedule ${keyOf(decodeSchedule(buffer.subarray(at, end))).toString("latin1")}`;
 
+const declared: TargetReader = (body) => {
+  const { type, name } = declarationLayout.read(body).head.target;
+  return `${type} ${JSON.stringify(name)}`;
+};
+
 /** Most bodies of a machine begin alike. The later rows are the exceptions. */
 const readers = new Map<number, TargetReader>(
   (
@@ -72,6 +78,7 @@ const readers = new Map<number, TargetReader>(
       [[codes.workflowReceipt], (body) => `receipt ${short(body)} ${hex(body, 2)}`],
 
       [[codes.scheduleCreate], newSchedule],
+      [[codes.definitionDeclare], declared],
     ] satisfies [readonly number[], TargetReader][]
   ).flatMap(([group, reader]) => group.map((code) => [code, reader] as const)),
 );

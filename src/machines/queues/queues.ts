@@ -30,7 +30,14 @@ import { expireKeptTasks, nextKeptExpiry } from "./operations/kept-expiry.ts";
 import { mayPrefetch, popTasks } from "./operations/pop.ts";
 import { cancelTask, moveTask } from "./operations/move.ts";
 import { pushBatch, pushTask } from "./operations/push.ts";
-import { alterQueue, createQueue, deleteQueue, pauseQueue } from "./operations/queue-admin.ts";
+import {
+  alterQueue,
+  applyDeclared,
+  createQueue,
+  deleteQueue,
+  pauseQueue,
+} from "./operations/queue-admin.ts";
+import type { QueueRules } from "./rows/queue-rules.ts";
 import { QueueDashboard } from "./queue-dashboard.ts";
 import { QueueReader, type QueueReadVerb } from "./queue-read.ts";
 import { type QueueRanking, rankQueues } from "./queue-search.ts";
@@ -282,6 +289,15 @@ export class QueueMachine implements TimedMachine, Holder {
 
   isAwaitedByRun(task: number): boolean {
     return this.#tables.replies.has(task);
+  }
+
+  /** Changes the policies that a definition has declared. */
+  applyDeclared(name: string, policies: Partial<QueueRules>, moment: Moment): Outcome {
+    return applyDeclared(this.#tables, name, policies, moment);
+  }
+
+  rulesOf(name: string): QueueRules | undefined {
+    return this.#tables.named(name)?.rules;
   }
 
   *loaded(): Steps {

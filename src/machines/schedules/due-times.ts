@@ -36,6 +36,7 @@ export function awaitsWrongTime(
 ): boolean {
   const { atMs, lastAtMs, sinceMs, nextAtMs } = schedule;
   const plannedAtMs = Math.max(lastAtMs, sinceMs < nextAtMs ? sinceMs : 0);
+  if (schedule.retiredAtMs !== undefined) return false;
   if (atMs !== null || plannedAtMs <= aheadMs || nextAtMs <= aheadMs) return false;
   const fresh = { ...schedule, lastAtMs: 0, sinceMs: wallMs, nextAtMs: unplanned };
   return nextStep(fresh, wallMs).nextAtMs < nextAtMs;

@@ -38,6 +38,9 @@ import { checkTimeZone, checkedPattern } from "./timing-check.ts";
 
 type ScheduleVerb = VerbOf<"schedule">;
 
+/** The key of a row. It has both names and the seven characters of " queue ". */
+const keyMaxBytes = 255;
+
 const codes: Readonly<Record<VerbOf<"schedule", "admin">, number>> = {
   "schedule.create": operationCodes.scheduleCreate,
   "schedule.pause": operationCodes.schedulePause,
@@ -52,7 +55,7 @@ export function scheduleOperation(asked: Extract<AnyRequest, { verb: ScheduleVer
   if (verb === "schedule.get" || verb === "schedule.list")
     throw new TrubaError("NOTSUPPORTED", `${verb} is a read and cannot be written to the log`);
   const name = checkedName(request);
-  const definition = verb === "schedule.create" ? definitionOf(name, request) : undefined;
+  const definition = verb === "schedule.create" ? definitionOf(request) : undefined;
   const body = definition === undefined ? keyOf(name) : encodeSchedule(definition);
   return {
     code: codes[verb],
@@ -107,7 +110,15 @@ export function targetsCount({ queue, kind, workflow }: RequestOf<"schedule.list
   return [queue, kind, workflow].filter((target) => typeof target === "string").length;
 }
 
-function definitionOf(name: ScheduleName, request: RequestOf<"schedule.create">): Definition {
+/** Throws TrubaError BADVALUE, BADJSON or TOOLARGE. */
+export function definitionOf(request: RequestOf<"schedule.create">): Definition {
+  const name = checkedName(request);
+  const keyBytes = keyOf(name).length;
+  if (keyBytes > keyMaxBytes)
+    throw new TrubaError(
+      "TOOLARGE",
+      `the names of the schedule and its queue have ${keyBytes - 7} characters together; the limit is ${keyMaxBytes - 7}`,
+    );
   const { placeholder = null, priority = 0, group } = request;
   const payload = asBuffer(request.payload ?? new Uint8Array());
   const timing = timingOf(request);

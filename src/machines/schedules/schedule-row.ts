@@ -6,6 +6,7 @@
  *
  * In the log, a definition is encoded like the body, but without the members that track progress.
  */
+import { checksum } from "../../base/checksum.ts";
 import type { ErrorCode } from "../../base/errors.ts";
 import { type Profile, profileNames } from "../../protocol/push-rules.ts";
 import type { ScheduleInfo } from "../../protocol/results/schedule-results.ts";
@@ -57,6 +58,8 @@ interface Progress {
   readonly initialTask?: number | undefined;
   readonly skipped?: number | undefined;
   readonly lastSkippedAtMs?: number | undefined;
+  /** From feature level 6 on: the log time since which its definition has not named it. */
+  readonly retiredAtMs?: number | undefined;
 }
 
 /** The members of the stored JSON. The digest depends on their order. */
@@ -91,6 +94,7 @@ const members: (keyof Schedule)[] = [
   "skipped",
   "lastSkippedAtMs",
   ...profileNames,
+  "retiredAtMs",
 ];
 
 /** What a schedule keeps when its definition is replaced. */
@@ -98,6 +102,14 @@ export function progressOf(schedule: Schedule): Omit<Progress, "version" | "erro
   const { paused, sinceMs, nextAtMs, lastAtMs, firings, lastWork, skipped, lastSkippedAtMs } =
     schedule;
   return { paused, sinceMs, nextAtMs, lastAtMs, firings, lastWork, skipped, lastSkippedAtMs };
+}
+
+/** Covers what `schedule.create` sets, so it stays the same while the schedule fires. */
+export function checksumOf(schedule: Definition): number {
+  const progress = ["version", "error", "retryAtMs", "initialTask", "retiredAtMs"] as const;
+  const cleared = [...progress, ...Object.keys(progressOf(schedule as Schedule))];
+  const blank = Object.fromEntries(cleared.map((name) => [name, undefined]));
+  return checksum(encodeSchedule({ ...schedule, ...blank }));
 }
 
 export function keyOf(name: ScheduleName): Buffer {

@@ -1,4 +1,5 @@
 /** The schedules of a partition, by key and by the wall time of their next step. */
+import { limits } from "../../base/limits.ts";
 import { present } from "../../base/present.ts";
 import type { Steps } from "../../base/time/steps.ts";
 import { CountedMap, type HeapMeter } from "../../state/heap-meter.ts";
@@ -31,6 +32,8 @@ export class ScheduleTable {
   readonly #steps: SortedRows;
 
   readonly #failing: Map<string, FailingSchedule>;
+  /** The addresses of the retired schedules. */
+  readonly #retired = new Set<number>();
   #keys: readonly string[] | undefined;
 
   constructor(state: State) {
@@ -39,9 +42,10 @@ export class ScheduleTable {
     this.#heap = state.heap;
     this.#table = state.addTable(tableId);
     this.#table.onChange = (before, after) => {
-      if (before === 0 || after === 0) this.#keys = undefined;
+      const wasListed = this.#isListed(before);
       if (before !== 0) this.#index("delete", before);
       if (after !== 0) this.#index("add", after);
+      if (wasListed !== this.#isListed(after)) this.#keys = undefined;
     };
   }
 
@@ -68,8 +72,13 @@ export class ScheduleTable {
     return this.#steps.first();
   }
 
-  /** Looks up a schedule. Its payload is valid until the row changes. */
+  /** Looks up a schedule that is not retired. Its payload is valid until the row changes. */
   get(key: Buffer): Schedule | undefined {
+    const schedule = this.getAny(key);
+    return schedule?.retiredAtMs === undefined ? schedule : undefined;
+  }
+
+  getAny(key: Buffer): Schedule | undefined {
     const address = this.#table.find(key, 0, key.length);
     return address === 0 ? undefined : this.#at(address);
   }
@@ -92,18 +101,23 @@ export class ScheduleTable {
     this.#steps.each(-Infinity, (atMs, address) => atMs <= wallMs && visit(this.#at(address)));
   }
 
-  /** The sorted keys of all schedules, cached until a schedule is created or removed. */
+  /** The sorted keys of the schedules that are not retired, cached until that set changes. */
   get keys(): readonly string[] {
     if (this.#keys !== undefined) return this.#keys;
     const table = this.#table;
     const keys: string[] = [];
     table.each((address) => {
+      if (!this.#isListed(address)) return;
       const start = table.keyStart(address);
       keys.push(
         table.slab.buffer(address).toString("latin1", start, start + table.keyBytes(address)),
       );
     });
     return (this.#keys = keys.sort());
+  }
+
+  #isListed(address: number): boolean {
+    return address !== 0 && !this.#retired.has(address);
   }
 
   #at(address: number): Schedule {
@@ -119,7 +133,10 @@ export class ScheduleTable {
     this.#heap.bytes += (change === "add" ? 1 : -1) * (32 + this.#table.keyBytes(address));
     const row = this.#at(address);
     const { schedule, queue, kind, workflow, error, paused, nextAtMs, retryAtMs } = row;
-    if (!paused && nextAtMs !== finished)
+    if (row.retiredAtMs !== undefined) {
+      this.#retired[change](address);
+      this.#steps[change](row.retiredAtMs + limits.scheduleRetiredMs, address);
+    } else if (!paused && nextAtMs !== finished)
       this.#steps[change](Math.max(nextAtMs, retryAtMs), address);
     if (error === null) return;
     const key = keyOf(row).toString();

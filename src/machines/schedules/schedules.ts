@@ -2,6 +2,10 @@
  * The schedule state machine. A single operation, the *step*, both adds the task, session or run
  * and advances the schedule, so each due time fires once. If several steps are logged for the same
  * version of a schedule, only the first takes effect.
+ *
+ * A schedule that its definition no longer names is *retired*: it neither fires nor appears, and its
+ * last step removes it a day later. If it returns before, as in a rolling deploy, it continues. It
+ * skips the due times in between, for which it may have fired under another name.
  */
 import { must } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
@@ -37,6 +41,7 @@ import type { WorkflowMachine } from "../workflows/workflows.ts";
 import {
   type Definition,
   type Schedule,
+  type ScheduleName,
   decodeSchedule,
   keyOf,
   keyText,
@@ -80,8 +85,9 @@ export class ScheduleMachine implements Machine {
     if (code === operationCodes.scheduleStep) return this.#step(operation, moment);
     const body = restOf(operation);
     if (code === operationCodes.scheduleCreate) return this.#create(decodeSchedule(body), moment);
-    if (code === operationCodes.scheduleDelete) return changed(this.table.remove(body));
     const schedule = this.table.get(body);
+    if (code === operationCodes.scheduleDelete)
+      return changed(schedule !== undefined && this.table.remove(body));
     if (schedule === undefined) return noSchedule(body);
     if (code === operationCodes.scheduleRun) return this.#run(schedule, moment);
     code satisfies CodeOf<"schedulePause" | "scheduleResume">;
@@ -125,21 +131,52 @@ export class ScheduleMachine implements Machine {
     return sessionIdText(lastWork, must(tagOfKey(schedule)));
   }
 
+  /**
+   * Returns why these schedules cannot be created. It fires each, to report at once if the target
+   * would reject every firing, so the caller must roll back the state and `moment.number`.
+   */
+  refusalOf(definitions: readonly Definition[], moment: Moment): ErrorOutcome | undefined {
+    let { count } = this.table;
+    const maxCount = this.#context.shareOf(limits.schedulesMaxCount);
+    for (const definition of definitions) {
+      const key = keyOf(definition);
+      if (this.table.getAny(key) === undefined && count++ >= maxCount)
+        return errorOutcome(
+          "TOOMANY",
+          `the partition of ${keyText(key)} has ${count - 1} schedules, which is the limit`,
+        );
+      const trial = this.#fire(definition, moment.timestamp, moment);
+      if (trial.kind === "error" && trial.code !== "QUEUEFULL") return trial;
+      moment.number++;
+    }
+    return undefined;
+  }
+
+  /** Creates (true) or replaces a schedule that has passed {@link refusalOf}. */
+  define(definition: Definition, moment: Moment): boolean {
+    const known = this.table.getAny(keyOf(definition));
+    const isRetired = known?.retiredAtMs !== undefined;
+    this.#put(
+      this.#defined(definition, isRetired ? returned(known, moment) : known, moment),
+      moment,
+    );
+    return known === undefined || isRetired;
+  }
+
+  /** Does nothing unless this partition has the schedule. */
+  retire(name: ScheduleName, moment: Moment): void {
+    const schedule = this.table.get(keyOf(name));
+    if (schedule === undefined) return;
+    this.#put({ ...schedule, ...noError, retiredAtMs: moment.timestamp }, moment);
+  }
+
   #create(definition: Definition, moment: Moment): Outcome {
-    const key = keyOf(definition);
-    const known = this.table.get(key);
-    if (known === undefined && this.table.count >= this.#context.shareOf(limits.schedulesMaxCount))
-      return errorOutcome(
-        "TOOMANY",
-        `the partition of ${keyText(key)} has ${this.table.count} schedules, which is the limit`,
-      );
-    // Fire once and roll back, to report immediately if the target would reject every firing.
+    const { number } = moment;
     this.#state.undo.begin();
-    const trial = this.#fire(definition, moment.timestamp, moment);
+    const refusal = this.refusalOf([definition], moment);
     this.#state.undo.rollback();
-    if (trial.kind === "error" && trial.code !== "QUEUEFULL") return trial;
-    this.#put(this.#defined(definition, known, moment), moment);
-    return changed(known === undefined);
+    moment.number = number;
+    return refusal ?? changed(this.define(definition, moment));
   }
 
   /** Returns the row of a created or replaced schedule, after any firing that belongs to that. */
@@ -197,8 +234,12 @@ export class ScheduleMachine implements Machine {
 
   #step(operation: OperationReader, moment: Moment): Outcome {
     const { version, dueAtMs, nextAtMs, retryAtMs, key } = stepLayout.read(operation);
-    const schedule = this.table.get(key);
+    const schedule = this.table.getAny(key);
     if (schedule === undefined || schedule.version !== version) return done;
+    if (schedule.retiredAtMs !== undefined) {
+      this.table.remove(key);
+      return done;
+    }
     // A deposed leader's step is timestamped by its successor, whose clock may still be behind.
     if (dueAtMs > moment.timestamp) return done;
     if (dueAtMs > 0 && this.unfinishedOf(schedule) !== undefined) {
@@ -284,6 +325,15 @@ function restOf({ buffer, at, end }: OperationReader): Buffer {
 
 function fromNow(moment: Moment): Pick<Schedule, "sinceMs" | "nextAtMs"> {
   return { sinceMs: moment.timestamp, nextAtMs: unplanned };
+}
+
+/** An interval keeps its phase. A single due time that has never fired counts as missed. */
+function returned(schedule: Schedule, moment: Moment): Schedule {
+  const { nextAtMs, everyMs, atMs } = schedule;
+  const lateMs = moment.timestamp - nextAtMs;
+  if (atMs !== null || lateMs < 0) return schedule;
+  if (everyMs === undefined || nextAtMs === unplanned) return { ...schedule, ...fromNow(moment) };
+  return { ...schedule, nextAtMs: moment.timestamp + everyMs - (lateMs % everyMs) };
 }
 
 function hasSameTiming(a: Definition, b: Definition): boolean {

@@ -173,6 +173,12 @@ export class KindRows {
     return { kind: "count", count: 1 };
   }
 
+  /** A kind that a node names keeps that node's settings. */
+  alter(kind: KindRow, settings: Partial<KindSettings>): void {
+    const row = { ...kind, ...settings };
+    if (kind.node === undefined && !this.#has(row)) this.#put(row);
+  }
+
   /** Closes the open kinds of this name; returns whether there was one. */
   close(name: string): boolean {
     const open = this.numbersOf(name).map((number) => must(this.#byNumber.get(number)));

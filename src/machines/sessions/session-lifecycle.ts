@@ -296,6 +296,10 @@ export class SessionLifecycle {
       ...(traceparent === undefined ? {} : { traceparent }),
       ...(failures === 0 ? {} : { failures }),
       ...(run && { run: isTail ? { ...run, history: { count, checksum } } : run }),
+      ...(supports(this.#tables.context.level(), "deliveredSettings") && {
+        silenceMs: kind.silenceMs,
+        ...(run && { maxBytes: kind.maxBytes - limits.historyReserveBytes }),
+      }),
       ...(alone && { alone }),
       ...(provisional && { provisional }),
     };

@@ -52,7 +52,7 @@ import {
   listSessions,
 } from "./session-read.ts";
 import { SessionRecords } from "./session-records.ts";
-import { fenced, noKind, noSession, otherKind, repeatLimit } from "./session-errors.ts";
+import { fenced, kindClosed, noKind, noSession, otherKind, repeatLimit } from "./session-errors.ts";
 import { type SessionRow, SessionRows } from "./session-row.ts";
 import { sessionIdLayout } from "./session-id.ts";
 import { turnLayout } from "./turn-operation.ts";
@@ -101,6 +101,19 @@ export class SessionMachine implements TimedMachine, Holder {
     };
     this.#tables.records.errors = this.#tables.errors;
     this.#life = new SessionLifecycle(this.#tables);
+  }
+
+  /** Changes the settings of a kind that a definition has declared. */
+  applyDeclared(name: string, settings: Partial<KindSettings>): Outcome {
+    const kind = this.#kinds.forNew(name);
+    if (kind === undefined) return noKind(name);
+    if (kind.closed) return kindClosed(name);
+    this.#kinds.alter(kind, settings);
+    return done;
+  }
+
+  settingsOf(name: string): KindSettings | undefined {
+    return this.#kinds.forNew(name);
   }
 
   /** Attaches the workflow layer, which changes its own sessions directly, not by operations. */
@@ -344,6 +357,7 @@ export class SessionMachine implements TimedMachine, Holder {
       case operationCodes.sessionCloseKind: {
         const name = text(operation, "latin1");
         if (this.#kinds.numbersOf(name).length === 0) return noKind(name);
+        this.#tables.context.deleted({ type: "kind", name });
         return { kind: "count", count: this.#kinds.close(name) ? 1 : 0 };
       }
       case operationCodes.sessionCreateKind: {

@@ -146,6 +146,7 @@ export class RunEnds {
     }
     workflows.remove(kind);
     index.forget(kind);
+    sessions.context.deleted({ type: "workflow", name: workflow });
     events.report(workflow, "deleted");
     return { kind: "count", count: 1 };
   }

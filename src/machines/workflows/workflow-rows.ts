@@ -139,6 +139,28 @@ export class WorkflowRows {
     return outcome;
   }
 
+  /**
+   * Changes the settings that a definition has declared; `null` removes one. A missing workflow is
+   * created with `version`. `workerNumber` is the operation's number if a worker is starting.
+   */
+  applyDeclared(
+    workflow: string,
+    changes: object,
+    { version, workerNumber }: { version: number; workerNumber: number | undefined },
+  ): Outcome {
+    const kind = this.kindOf(workflow);
+    const defaults = { ...defaultsAt(this.#sessions.context.level()), version };
+    const stored = kind === undefined ? defaults : this.#storedSettings(kind);
+    const alteredBy = workerNumber ?? (kind === undefined ? 0 : this.alteredBy(kind));
+    return this.define(workflow, { ...stored, ...changes }, alteredBy);
+  }
+
+  /** As {@link settings}, but a default `keepBytes` stays open. */
+  #storedSettings(kind: number): WorkflowSettings {
+    const address = this.#table.find(this.#keyOf(kind), 0, keyBytes);
+    return { ...this.settings(kind), keepBytes: this.#table.f64(address, 16) };
+  }
+
   #laterSettingsAt(address: number): Partial<WorkflowSettings> | undefined {
     const table = this.#table;
     if (this.#bytesOf(address) <= 32) return undefined;

@@ -106,6 +106,17 @@ export class WorkflowMachine implements TimedMachine, RunLayer {
     return index.expiries.size + index.deadlines.size + index.handled.size + groups.size;
   }
 
+  /** See `WorkflowRows.applyDeclared`. */
+  applyDeclared(...declared: Parameters<WorkflowRows["applyDeclared"]>): Outcome {
+    return this.#tables.workflows.applyDeclared(...declared);
+  }
+
+  settingsOf(workflow: string): object | undefined {
+    const { workflows } = this.#tables;
+    const kind = workflows.kindOf(workflow);
+    return kind === undefined ? undefined : workflows.settings(kind);
+  }
+
   /** `listener` is called during apply when a run fails, finishes or is removed. */
   watch(listener: (name: RunName, number: number) => void): void {
     this.#life.ends.onEnd = listener;

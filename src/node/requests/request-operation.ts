@@ -47,6 +47,7 @@ export function operationOf(given: AnyRequest, context: { owner: Owner; tag: str
   if (isRequestOf("session.", asked)) return sessionOperation(asked.verb, asked.request, context);
   if (isRequestOf("workflow.", asked)) return workflowOperation(asked, context);
   if (isRequestOf("schedule.", asked)) return scheduleOperation(asked);
+  assert(!isRequestOf("definition.", asked), "a declaration has an operation for each partition");
   assert(!isRequestOf("doc.", asked), "a document request has no operation");
   return queueOperation(asked.verb, asked.request, context.owner);
 }
@@ -58,6 +59,8 @@ export function responseOf(verb: Verb, outcome: Outcome, copies?: number): objec
   if (isVerbOf("session.", verb)) return sessionResponse(verb, outcome);
   if (isVerbOf("workflow.", verb)) return workflowResponse(verb, outcome);
   if (isVerbOf("schedule.", verb)) return scheduleResponse(verb, outcome);
+  if (isVerbOf("definition.", verb))
+    return { changed: outcome.kind === "count" && outcome.count > 0 };
   assert(!isVerbOf("doc.", verb), "a document request has no outcome");
   return queueResponse(verb, outcome);
 }

@@ -5,7 +5,9 @@
  */
 import { must } from "../../base/assert.ts";
 import { TrubaError, errorTable } from "../../base/errors.ts";
+import { maxLevel } from "../../base/feature-level.ts";
 import { limits } from "../../base/limits.ts";
+import { mergeDefinitions } from "../../machines/definitions/definition-read.ts";
 import { mergeSchedules } from "../../machines/schedules/schedule-read.ts";
 import { sessionSlot } from "../../machines/sessions/session-id.ts";
 import { checkRunCursor } from "../../machines/workflows/run-list.ts";
@@ -19,6 +21,7 @@ import { verbs } from "../../protocol/verbs/verbs.ts";
 import type { RunInfo } from "../../protocol/results/workflow-results.ts";
 import { type AnswerOf, type InputOf, runQuery } from "../routing/queries.ts";
 import { type QueryOptions, type PartitionRoute, availableOf } from "../routing/route.ts";
+import { waitsForUpgrade } from "./declaration.ts";
 
 type Name = "request" | "sessions" | "runs.search";
 
@@ -86,6 +89,11 @@ function* planOf(given: AnyRequest, routes: readonly PartitionRoute[]): Plan<obj
     const pages = (yield step) as ResponseOf<"schedule.list">[];
     const schedules = pages.flatMap((page) => page.schedules);
     return { schedules: mergeSchedules(asked.request, schedules) };
+  }
+  if (asked.verb === "definition.contested" || asked.verb === "definition.differences") {
+    // A node of the previous release may hold one of the partitions.
+    if (routes.some(({ level }) => level < maxLevel)) throw waitsForUpgrade(asked.verb);
+    return mergeDefinitions((yield step) as ResponseOf<typeof asked.verb>[]);
   }
   if (asked.verb === "workflow.list") {
     checkRunCursor(asked.request);

@@ -38,6 +38,7 @@ import {
 import { verbs } from "../../protocol/verbs/verbs.ts";
 import { cacheMiss } from "../../values/answer-values.ts";
 import { AllPartitionsSink } from "./all-partitions-sink.ts";
+import { declare, isDeclaration } from "./declaration.ts";
 import { callDocument } from "./request-document.ts";
 import { kindOf, operationOf, responseOf } from "./request-operation.ts";
 import { isMiss, queryRequest, readRequest, slotOfRequest } from "./request-read.ts";
@@ -84,6 +85,8 @@ export interface RequestedNode {
   readonly database?: { inboxBarrier(): Promise<void> } | undefined;
   /** Whether no other node accepts writes, so that the local state has every acknowledged write. */
   isAlone(): boolean;
+  /** The feature level that the partitions have, or are about to get. */
+  clusterLevel(): number;
   /** The number of nodes that are guaranteed to hold a committed write. */
   replicaCount(): number;
   documents(): DocumentService;
@@ -336,6 +339,15 @@ export class Requests {
     if (asked.verb === "workflow.emit") {
       void emit(asked.request, (slot) => this.routeOf(slot)).then((outcome) =>
         sink.settle(tag, outcome),
+      );
+      return undefined;
+    }
+    if (isDeclaration(asked)) {
+      const level = Math.max(this.level, this.#node.clusterLevel());
+      declare(
+        checked(asked),
+        { routes: this.#node.routes, level, sink, tag },
+        requestIdOf(context),
       );
       return undefined;
     }

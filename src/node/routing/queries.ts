@@ -8,6 +8,7 @@ import { present } from "../../base/present.ts";
 import { markDamaged } from "../../machines/damaged-items.ts";
 import { errorOf } from "../../machines/outcome.ts";
 import { recordKey } from "../../machines/records/record-request.ts";
+import { readDefinitions } from "../../machines/definitions/definition-read.ts";
 import { readSchedules } from "../../machines/schedules/schedule-read.ts";
 import type { AnswerQuery } from "../../machines/workflows/questions/question-reads.ts";
 import { namesOfQuestion } from "../../machines/workflows/questions/question-rows.ts";
@@ -50,6 +51,8 @@ export const queries = {
       throw new TrubaError("NOTSUPPORTED", `${asked.verb} is not a read of a partition`);
     if (asked.verb === "record.get") return readRecord(partition, asked.request);
     if (isRequestOf("schedule.", asked)) return readSchedules(asked, stack.schedules);
+    if (isRequestOf("definition.", asked))
+      return readDefinitions(asked, stack, partition.time.now());
     if (isRequestOf("session.", asked)) return stack.sessions.read(asked.verb, asked.request);
     if (asked.verb === "workflow.dryrun")
       return stack.workflows.reads.dryRun(asked.request, partition.time.now());

@@ -95,7 +95,7 @@ const info = {
   ).optional(),
 };
 
-const targetErrors = [
+export const targetErrors = [
   "NOQUEUE",
   "PAYLOADTOOLARGE",
   "PRIORITYOUTOFRANGE",

@@ -105,7 +105,15 @@ const alone = flag(
 const provisional = flag(
   "true if losing this delivery does not count. With alone, send a touch with begin before starting it",
 ).optional();
-const extras = { traceparent: traceparent.optional(), failures, run, alone, provisional };
+const extras = {
+  traceparent: traceparent.optional(),
+  failures,
+  run,
+  silenceMs: kindSettings.silenceMs.optional(),
+  maxBytes: count("for a run: the maximum size of its history in bytes").optional(),
+  alone,
+  provisional,
+};
 const ofKind = kind.guard("KIND", "fail unless the session has this kind");
 
 /** The ways in which a turn can end. Each is encoded as its index in this list. */

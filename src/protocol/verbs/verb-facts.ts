@@ -75,7 +75,14 @@ interface VerbRow {
 }
 
 export interface Derived {
-  readonly group: "records" | "queues" | "sessions" | "workflows" | "schedules" | "documents";
+  readonly group:
+    | "records"
+    | "queues"
+    | "sessions"
+    | "workflows"
+    | "schedules"
+    | "definitions"
+    | "documents";
   readonly since: string;
   /** The request's fields, in order. */
   readonly fields: readonly VerbField[];

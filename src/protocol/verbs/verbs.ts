@@ -2,6 +2,7 @@
  * The verb table. It is the source of the request and response types, RESP commands, HTTP routes
  * and schemas, the client's encoding, the REPL and docs/reference/commands.md.
  */
+import { definitionVerbs } from "./definition-verbs.ts";
 import { documentVerbs } from "./document-verbs.ts";
 import type { FieldType, Fields } from "./field.ts";
 import { queueVerbs } from "./queue-verbs.ts";
@@ -15,11 +16,13 @@ import { workflowVerbs } from "./workflow-verbs.ts";
 const parsed: typeof queueVerbs &
   typeof sessionVerbs &
   typeof workflowVerbs &
-  typeof scheduleVerbs = {
+  typeof scheduleVerbs &
+  typeof definitionVerbs = {
   ...queueVerbs,
   ...sessionVerbs,
   ...workflowVerbs,
   ...scheduleVerbs,
+  ...definitionVerbs,
 };
 
 export type TableVerb = keyof typeof parsed;

@@ -21,6 +21,8 @@ export const groups = {
   workflows:
     "Workflows are functions whose steps survive crashes. Workers run them with the library.",
   schedules: "Schedules push a task, open a session or start a run at each due time.",
+  definitions:
+    "Programs declare the settings and schedules of queues, session kinds and workflows.",
   groups: "Atomic groups: several requests applied together or not at all.",
   subscriptions: "Tasks and sessions streamed as server-sent events.",
   documents: "Convergent JSON documents that several nodes can change concurrently.",

@@ -18,6 +18,7 @@ export type CommandGroup =
   | "sessions"
   | "workflows"
   | "schedules"
+  | "definitions"
   | "documents"
   | "subscriptions"
   | "transactions"

@@ -65,7 +65,7 @@ for (const kind of kinds)
         await w.deploy(code, { as: workflow("w", { maxBytes: 10_000 }) });
         await w.start();
         assert.equal((await w.settled()).error?.code, "SESSIONTOOLONG");
-        if (request === "retry") await w.deploy(code);
+        if (request === "retry") await w.deploy(code, { as: workflow("w", { maxBytes: 200_000 }) });
         await w.runs[request]("r");
         const { state, error } = await w.settled();
         assert.ok(w.paid().length > 0);

@@ -25,6 +25,25 @@ async function deadTasks(db: Truba, name: string, payloads: readonly string[], r
 suite("queues in the console", { skip: notBuilt || noChromium }, () => {
   const shared = sharedConsole();
 
+  test("marks the settings and schedules that differ from the code", async () => {
+    const { db, ui } = shared;
+    const schedules = { nightly: { cron: "0 3 * * *" } };
+    const sms = db.queue("sms", { rate: { max: 100, per: "1m" }, lease: "1m", schedules });
+    await sms.create();
+    await ui.visit("queues/sms?state=settings");
+    assert.equal(await ui.page.getByText("Differs from the code").count(), 0);
+    await ui.button("Edit the settings").click();
+    await ui.submit("Save", { "Rate limit": "2" });
+    await ui.sees("Differs from the code: Rate limit is 2 instead of 100.");
+    assert.deepEqual(await ui.page.getByText(/^declared: /).allTextContents(), ["declared: 100"]);
+    await checkPage(ui.page, "queue-declared");
+    await ui.visit("schedules/queue/sms/nightly");
+    await ui.button("Edit").click();
+    await ui.submit("Save", { "Cron pattern": "0 5 * * *" });
+    await ui.sees("this schedule has been edited");
+    await sms.delete();
+  });
+
   test("lists the groups with the most waiting tasks", async () => {
     const { db, ui } = shared;
     const tenants = db.queue(queue("tenants", { groupConcurrency: 2 }));

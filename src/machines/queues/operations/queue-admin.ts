@@ -1,6 +1,7 @@
 /** Operations that create, alter, delete, pause and resume queues. */
 import { must } from "../../../base/assert.ts";
 import { limits } from "../../../base/limits.ts";
+import type { PolicyValues } from "../../../protocol/verbs/queue-policies.ts";
 import { storedRefusal } from "../../error-wording.ts";
 import { encode } from "../../layout.ts";
 import type { Moment } from "../../machine.ts";
@@ -128,6 +129,30 @@ export function alterQueue(
   const priorities = { implementation, order, priorityMin, priorityMax };
   const rules = { ...queue.rules, ...policies, ...priorities, marksDead };
   if (!includesPriorities(rules, queue.rules)) return lostPriorities(queue, rules);
+  return setRules(tables, queue, rules);
+}
+
+/** With `results`, a queue that keeps no events begins to, since results are among them. */
+export function applyDeclared(
+  tables: QueueTables,
+  name: string,
+  { results, ...policies }: Partial<PolicyValues> & { readonly results?: true },
+  moment: Moment,
+): QueueOutcome | ErrorOutcome {
+  const source = Buffer.from(name, "latin1");
+  const queue = queueFor(tables, moment, { source, start: 0, bytes: source.length });
+  if ("kind" in queue) return queue;
+  const rules = { ...queue.rules, ...policies };
+  if (results) rules.keepMs ??= limits.keepDefaultMs;
+  if (policies.deadLetter !== undefined) rules.marksDead = policies.deadLetter !== null;
+  return setRules(tables, queue, rules);
+}
+
+function setRules(
+  tables: QueueTables,
+  queue: QueueState,
+  rules: QueueRules,
+): QueueOutcome | ErrorOutcome {
   if (keepsDeadLetters(rules))
     return storedRefusal("keptDeadLetters", queue.name, must(rules.deadLetter));
   // Below level 3 the outcome is always "changed", and request ids store it.
@@ -149,6 +174,7 @@ export function deleteQueue(tables: QueueTables, operation: OperationReader): Qu
   tables.queues.remove(queue.nameBytes);
   tables.events.removeCounter(queue.number);
   tables.breakers.forget(queue.number);
+  tables.context.deleted({ type: "queue", name: queue.name });
   return changed;
 }
 

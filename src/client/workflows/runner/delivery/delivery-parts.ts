@@ -79,7 +79,8 @@ export interface WorkParts {
 
 export function deliveryParts({ host, held, delivered, run, memory }: Delivered): DeliveryParts {
   const { keeper, definition, sharedOutput: shared, attempt } = host;
-  const { maxBytes, silenceMs } = host.settings;
+  // A starter or another worker may have declared settings that this definition lacks.
+  const { maxBytes = host.settings.maxBytes, silenceMs = host.settings.silenceMs } = delivered;
   const { caller } = keeper;
   const { id } = run;
   const { replay, records } = memory;

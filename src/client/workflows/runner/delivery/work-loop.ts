@@ -197,7 +197,7 @@ export class WorkLoop {
     }
     if (writes || due.length > 0) this.#hasUnnamedSteps = !writes;
     // After a stall, another worker may own the run and may have recorded these steps.
-    if (due.length > 0 && turns.nowMs - turns.heldAtMs >= host.settings.silenceMs) {
+    if (due.length > 0 && turns.nowMs - turns.heldAtMs >= turns.silenceMs) {
       turns.markStale();
       return true;
     }

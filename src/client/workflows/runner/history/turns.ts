@@ -34,6 +34,7 @@ type Handled = readonly { readonly workflow: string; readonly id: string }[];
 const handledPerTurn = 1_024;
 
 export class Turns {
+  readonly silenceMs: number;
   /** Unused signals, oldest first. */
   readonly signals = new Set<RunSignal>();
   /** Of those, the latest end of each child by its id, and the first reply of each task. */
@@ -85,6 +86,7 @@ export class Turns {
     this.#receive(signals, questions);
     this.knownAtMs = atMs;
     // This time is the node's, and the worker's estimate may lag behind it.
+    this.silenceMs = parts.silenceMs;
     this.heldAtMs = atMs - parts.silenceMs / 2;
     this.seen = sent;
     this.#records = parts.records;
