@@ -10,10 +10,30 @@ import { present, without } from "../base/present.ts";
 import { checkAfter, type Clock, type Timer } from "../base/time/clock.ts";
 import type { CallOptions, Channel } from "../protocol/channel.ts";
 import type { RequestOf } from "../protocol/verbs/requests.ts";
-import type { Declaration, DeclaredTarget } from "./declaration.ts";
 import { givenRequest } from "./given-request.ts";
 import { asNotSupported } from "./node-version.ts";
 import type { UnreadyCalls } from "./unready-calls.ts";
+
+export interface DeclaredTarget {
+  readonly type: "queue" | "kind" | "workflow";
+  readonly name: string;
+  /** The version with which a missing workflow is created. */
+  readonly version?: number | undefined;
+}
+
+export interface Declaration {
+  readonly target: DeclaredTarget;
+  /** Fields of the request. */
+  readonly fields: Readonly<Record<string, unknown>>;
+  readonly schedules?: ScheduleSet | undefined;
+}
+
+export interface ScheduleSet {
+  /** Equal for equal sets. Unlike the request's field, it needs no schema, which may be slow. */
+  readonly fingerprint: string;
+  /** Resolves with the request's field. Rejects with TrubaError BADVALUE. */
+  encode(): Promise<string>;
+}
 
 interface Parts {
   readonly channel: Channel;

@@ -6,6 +6,7 @@ import { placedRecordKey } from "../slots/tags.ts";
 import type { Pushed } from "../protocol/results/queue-results.ts";
 import type { StoredResponse } from "../protocol/results/session-results.ts";
 import type { RequestOf, ResponseOf, SessionHandle, Verb } from "../protocol/verbs/requests.ts";
+import type { Declaration } from "./declarations.ts";
 import type { QueueDefinition, RecordDefinition, SessionDefinition } from "./definitions.ts";
 import { delayMsOf, type Duration, optionalDelayMs } from "./duration.ts";
 import { isSessionLoss, type SessionKeeper } from "./sessions/session-keeper.ts";
@@ -31,7 +32,7 @@ import {
   setRequest,
   versionNames,
 } from "./records.ts";
-import { type Declaration, declarationOf } from "./declaration.ts";
+import { declarationOf } from "./named-settings.ts";
 import { Session } from "./sessions/session.ts";
 import { decodeRecord } from "./sessions/session-records.ts";
 import {

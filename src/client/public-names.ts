@@ -94,7 +94,7 @@ export type { OpenTelemetry } from "./traced-caller.ts";
 export type { ResultOptions } from "./queues/task-ends.ts";
 export type { TaskResult } from "./queues/task-result.ts";
 export type { AckOptions, TaskUpdate, NackOptions, ResultHandler, Task } from "./queues/task.ts";
-export type { DeclaredSchedule, WithSchedules } from "./declaration.ts";
+export type { DeclaredSchedule, WithSchedules } from "./named-settings.ts";
 export type { InOf, RawIn } from "./values.ts";
 export type { ScheduleSettings } from "./schedule-settings.ts";
 export type { ScheduleOptions, Schedules, SeenSchedule } from "./schedules.ts";

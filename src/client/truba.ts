@@ -24,7 +24,7 @@ import {
 } from "./caller.ts";
 import type { Channel } from "../protocol/channel.ts";
 import type { ConsoleOptions, MountedConsole } from "./console-options.ts";
-import type { WithSchedules } from "./declaration.ts";
+import type { WithSchedules } from "./named-settings.ts";
 import type {
   OutOf,
   QueueDefinition,

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { z } from "zod";
 import { must } from "../../src/base/assert.ts";
-import type { WithSchedules } from "../../src/client/declaration.ts";
+import type { WithSchedules } from "../../src/client/named-settings.ts";
 import { json, queue, session } from "../../src/client/definitions.ts";
 import type { QueueOptions } from "../../src/client/queues/queue-settings.ts";
 import type { SchemaOrNone } from "../../src/client/values.ts";
@@ -17,12 +17,12 @@ type Declared = WithSchedules<object>["schedules"];
 
 const nightly = { cron: "0 3 * * *" };
 const quiet = { onError() {} };
+const names = async (of: { schedules: { list(): Promise<readonly ScheduleInfo[]> } }) =>
+  pluck(await of.schedules.list(), "schedule");
 
 for (const way of ways)
   suite(`definitions ${way}`, () => {
     const here = suiteWorld(way);
-    const names = async (of: { schedules: { list(): Promise<readonly ScheduleInfo[]> } }) =>
-      pluck(await of.schedules.list(), "schedule");
 
     test("create applies the settings that a definition names, and leaves the others", async () => {
       const { db } = here;
@@ -90,7 +90,7 @@ for (const way of ways)
       await fill();
       let count = 0;
       const rated = here.db.queue("calls", { rate: { max: 2, per: "1h" } });
-      await using _worker = rated.work({ concurrency: 5, ...quiet }, () => void count++);
+      await using _worker = rated.work({ concurrency: 5, ...quiet }, () => count++);
       for (const expected of [2, 4]) {
         await until(async () => count >= expected && (await plain.count()).leased === 0);
         assert.deepEqual([count, (await plain.count()).waiting], [expected, 3]);
@@ -216,6 +216,8 @@ for (const way of ways)
       await long.create();
       const message = /257 characters together; the limit is 248/;
       await assert.rejects(long.schedules.create("nightly", {}, nightly), { message });
+      await assert.rejects(long.schedules.pause("nightly"), { code: "NOSCHEDULE" });
+      assert.equal(await long.schedules.delete("nightly"), false);
     });
   });
 

@@ -5,7 +5,7 @@ import { maxLevel, minLevel } from "../../src/base/feature-level.ts";
 import { MemoryFileSystem } from "../../src/base/files/memory-file-system.ts";
 import { SystemRandom } from "../../src/base/system-random.ts";
 import { VirtualClock } from "../../src/base/time/virtual-clock.ts";
-import type { WithSchedules } from "../../src/client/declaration.ts";
+import type { WithSchedules } from "../../src/client/named-settings.ts";
 import { json } from "../../src/client/definitions.ts";
 import { Truba } from "../../src/client/truba.ts";
 import { LocalChannel } from "../../src/node/local-channel.ts";
@@ -289,16 +289,16 @@ test("with several partitions, a declared deadLetter or group of runs needs its 
   await here.clock.until(Promise.all(refused));
 });
 
-suite("during an upgrade", () => {
-  async function upgraded() {
-    const files = new MemoryFileSystem();
-    {
-      await using old = await database({ files, maxLevel: minLevel });
-      await old.call("queue.create", { queue: "sms" });
-    }
-    return database({ files });
+async function upgraded() {
+  const files = new MemoryFileSystem();
+  {
+    await using old = await database({ files, maxLevel: minLevel });
+    await old.call("queue.create", { queue: "sms" });
   }
+  return database({ files });
+}
 
+suite("during an upgrade", () => {
   test("settings wait for the feature level, and do not raise it", async () => {
     await using here = await upgraded();
     const db = here.start();

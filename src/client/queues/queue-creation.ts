@@ -3,7 +3,7 @@ import { hasCode, TrubaError } from "../../base/errors.ts";
 import { present } from "../../base/present.ts";
 import { slotOfName } from "../../slots/slots.ts";
 import { type Caller, type CallLimits, isNodeFull, type TurnOptions } from "../caller.ts";
-import { declarationOf } from "../declaration.ts";
+import { declarationOf } from "../named-settings.ts";
 import type { QueueDefinition } from "../definitions.ts";
 import type { CreateOptions } from "./queue-options.ts";
 import { restoredDefaults } from "./queue-policies.ts";

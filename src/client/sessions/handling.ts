@@ -4,7 +4,7 @@ import type { DeliveredSession } from "../../protocol/verbs/requests.ts";
 import type { Attempt, HandlerContext } from "../attempt.ts";
 import type { BackoffOptions } from "../backoff.ts";
 import { isNodeFull } from "../caller.ts";
-import type { Declaration } from "../declaration.ts";
+import type { Declaration } from "../declarations.ts";
 import type { Duration } from "../duration.ts";
 import type { HeldSession } from "./held-session.ts";
 import { repeatsUsedUp } from "./session-keeper.ts";

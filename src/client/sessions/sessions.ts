@@ -14,7 +14,7 @@ import type {
 } from "../../protocol/results/session-results.ts";
 import type { RequestOf, ResponseOf } from "../../protocol/verbs/requests.ts";
 import { type CallLimits, limitNames, writeNames, type WriteOptions } from "../caller.ts";
-import { declarationOf } from "../declaration.ts";
+import { declarationOf } from "../named-settings.ts";
 import type { SessionDefinition } from "../definitions.ts";
 import { type Duration, optionalDelayMs, type Time } from "../duration.ts";
 import type { Running } from "../feed-reader.ts";

@@ -1,7 +1,7 @@
 /** The operations of an atomic group on the runs of a workflow. */
 import { guardMethods } from "../../base/surplus-arguments.ts";
 import type { Started } from "../../protocol/results/workflow-results.ts";
-import { declarationOf } from "../declaration.ts";
+import { declarationOf } from "../named-settings.ts";
 import type { Later, RecordOne } from "../group-operations.ts";
 import { optionsOf } from "../options.ts";
 import {

@@ -11,7 +11,7 @@ import type { RunInfo, WorkflowSettings } from "../../protocol/results/workflow-
 import { isFinished, workflowDefaults } from "../../protocol/verbs/workflow-fields.ts";
 import type { BackoffOptions } from "../backoff.ts";
 import { type CallLimits, isNodeFull, isTriedAgain, limitNames } from "../caller.ts";
-import { declarationOf } from "../declaration.ts";
+import { declarationOf } from "../named-settings.ts";
 import type { Running } from "../feed-reader.ts";
 import type { HeldSession } from "../sessions/held-session.ts";
 import { functionGiven, type NamesOf, optionsOf } from "../options.ts";

@@ -29,7 +29,7 @@ import {
   writeNames,
   type WriteOptions,
 } from "../caller.ts";
-import { declarationOf } from "../declaration.ts";
+import { declarationOf } from "../named-settings.ts";
 import { type Duration, optionalMs } from "../duration.ts";
 import type { Running } from "../feed-reader.ts";
 import { jsonText } from "../json-value.ts";

@@ -57,7 +57,7 @@ const partNames: Readonly<Partial<Record<string, string>>> = {
 /** Throws TrubaError for an invalid request, which must have passed the check of its fields. */
 export function declarationOf(asked: DeclaringRequest): Declaration {
   const { request } = asked;
-  const isAltered = "alter" in request && request.alter === true;
+  const isAltered = "alter" in request && request.alter;
   const target = targetOf(request);
   if (asked.verb === "definition.queue") checkedRules(asked.request);
   const schedules = request.schedules === undefined ? [] : schedulesOf(target, request.schedules);

@@ -39,9 +39,6 @@ export function readDefinitions(
 
 /** Merges the responses of all partitions. Each may know a kind or workflow. */
 export function mergeDefinitions(pages: readonly ResponseOf<ReadVerb>[]): ResponseOf<ReadVerb> {
-  const distinct = <Item>(items: readonly Item[]): Item[] => [
-    ...new Map(items.map((item) => [JSON.stringify(item), item])).values(),
-  ];
   if (pages.every((page) => "targets" in page))
     return { targets: distinct(pages.flatMap((page) => page.targets)) };
   const all = pages as readonly Differences[];
@@ -54,4 +51,8 @@ export function mergeDefinitions(pages: readonly ResponseOf<ReadVerb>[]): Respon
 function actualSettings({ type, name }: Target, stack: Targets): object | undefined {
   if (type === "queue") return stack.queues.rulesOf(name);
   return (type === "kind" ? stack.sessions : stack.workflows).settingsOf(name);
+}
+
+function distinct<Item>(items: readonly Item[]): Item[] {
+  return [...new Map(items.map((item) => [JSON.stringify(item), item])).values()];
 }

@@ -32,14 +32,12 @@ import {
   type ScheduleName,
   encodeSchedule,
   keyOf,
+  keyProblem,
   payloadAt,
 } from "./schedule-row.ts";
 import { checkTimeZone, checkedPattern } from "./timing-check.ts";
 
 type ScheduleVerb = VerbOf<"schedule">;
-
-/** The key of a row. It has both names and the seven characters of " queue ". */
-const keyMaxBytes = 255;
 
 const codes: Readonly<Record<VerbOf<"schedule", "admin">, number>> = {
   "schedule.create": operationCodes.scheduleCreate,
@@ -113,12 +111,8 @@ export function targetsCount({ queue, kind, workflow }: RequestOf<"schedule.list
 /** Throws TrubaError BADVALUE, BADJSON or TOOLARGE. */
 export function definitionOf(request: RequestOf<"schedule.create">): Definition {
   const name = checkedName(request);
-  const keyBytes = keyOf(name).length;
-  if (keyBytes > keyMaxBytes)
-    throw new TrubaError(
-      "TOOLARGE",
-      `the names of the schedule and its queue have ${keyBytes - 7} characters together; the limit is ${keyMaxBytes - 7}`,
-    );
+  const tooLong = keyProblem(name);
+  if (tooLong !== undefined) throw new TrubaError("TOOLARGE", tooLong);
   const { placeholder = null, priority = 0, group } = request;
   const payload = asBuffer(request.payload ?? new Uint8Array());
   const timing = timingOf(request);

@@ -116,6 +116,13 @@ export function keyOf(name: ScheduleName): Buffer {
   return Buffer.from(`${name.schedule} ${targetText(name)}`);
 }
 
+/** A row's key has at most 255 bytes, of which " queue " takes seven. */
+export function keyProblem({ schedule, queue }: ScheduleName): string | undefined {
+  const length = schedule.length + (queue?.length ?? 0);
+  if (length <= 248) return undefined;
+  return `the names of the schedule and its queue have ${length} characters together; the limit is 248`;
+}
+
 /** Formats the target, for example `queue reports`. */
 export function targetText({ queue, kind, workflow }: ScheduleName): string {
   if (workflow !== undefined) return `workflow ${workflow}`;

@@ -44,6 +44,7 @@ import {
   type ScheduleName,
   decodeSchedule,
   keyOf,
+  keyProblem,
   keyText,
   payloadAt,
   progressOf,
@@ -139,6 +140,9 @@ export class ScheduleMachine implements Machine {
     let { count } = this.table;
     const maxCount = this.#context.shareOf(limits.schedulesMaxCount);
     for (const definition of definitions) {
+      // Up to version 0.8.0 such a schedule entered the log, and stopped every node that applied it.
+      const tooLong = keyProblem(definition);
+      if (tooLong !== undefined) return errorOutcome("TOOLARGE", tooLong);
       const key = keyOf(definition);
       if (this.table.getAny(key) === undefined && count++ >= maxCount)
         return errorOutcome(

@@ -3,6 +3,7 @@ import { TrubaError } from "../base/errors.ts";
 import { isBytes } from "../base/realm.ts";
 import { shown } from "../base/shown-value.ts";
 import { checkScheduleName } from "../protocol/text-formats.ts";
+import type { Declaration, DeclaredTarget, ScheduleSet } from "./declarations.ts";
 import { optionsOf } from "./options.ts";
 import { scheduleFields, scheduleNames, type ScheduleSettings } from "./schedule-settings.ts";
 
@@ -19,27 +20,6 @@ export interface WithSchedules<In> {
    * removed, and `{}` removes the last. Those from `schedules.create` stay. Default: no change.
    */
   readonly schedules?: Readonly<Record<string, DeclaredSchedule<In>>> | undefined;
-}
-
-export interface DeclaredTarget {
-  readonly type: "queue" | "kind" | "workflow";
-  readonly name: string;
-  /** The version with which a missing workflow is created. */
-  readonly version?: number | undefined;
-}
-
-export interface Declaration {
-  readonly target: DeclaredTarget;
-  /** Fields of the request. */
-  readonly fields: Readonly<Record<string, unknown>>;
-  readonly schedules?: ScheduleSet | undefined;
-}
-
-export interface ScheduleSet {
-  /** Equal for equal sets. Unlike the request's field, it needs no schema, which may be slow. */
-  readonly fingerprint: string;
-  /** Resolves with the request's field. Rejects with TrubaError BADVALUE. */
-  encode(): Promise<string>;
 }
 
 interface GivenSchedules {
