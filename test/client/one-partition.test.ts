@@ -180,6 +180,8 @@ for (const way of ways) {
         );
         await create(good);
       }
+      const hopeless = here.db.queue("}", { deadLetter: "failed" }).create();
+      await assert.rejects(hopeless, { message: /several partitions$/ });
     });
   });
 }

@@ -56,7 +56,6 @@ const policies: readonly Refusal[] = [
   [{ deadLetter: "a b" }, /deadLetter/, "BADQUEUENAME"],
   [{ deadLetter: "default" }, /queue "default" cannot be its own deadLetter/],
   // A dead-letter queue must be in the same slot. The message suggests a name if one fits.
-  [{ queue: "}", deadLetter: "x" }, /^(?!.*for example)/],
 ];
 const malformed: Partial<Record<QueueVerb, readonly Refusal[]>> = {
   "queue.create": [
