@@ -55,7 +55,6 @@ const policies: readonly Refusal[] = [
   [{ keepMs: 90 * 86_400_000 }, /keepMs is 7776000000; .* 1s to 30d, not 90d/],
   [{ deadLetter: "a b" }, /deadLetter/, "BADQUEUENAME"],
   [{ deadLetter: "default" }, /queue "default" cannot be its own deadLetter/],
-  // A dead-letter queue must be in the same slot. The message suggests a name if one fits.
 ];
 const malformed: Partial<Record<QueueVerb, readonly Refusal[]>> = {
   "queue.create": [
