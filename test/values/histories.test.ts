@@ -193,13 +193,19 @@ suite("histories give way to new data", () => {
         await world.clock.advanceSettled(400);
         assert.equal(world.node.diskSpace, undefined, `the disk is full at write ${at}`);
       }
-      return world.clock.drive(keptCount(db, 300));
     };
-    const kept = await slowly(300, (at) =>
-      db.workflows("w").start(" ".repeat(4_000), { id: `${at}` }),
-    );
-    assert.ok(kept > 40 && kept < 300, `${kept} histories`);
-    const left = await slowly(140, (at) => db.records().set(`${at}`, Buffer.alloc(4_000)));
+    // Each compaction drops a different number, so one moment does not show how many fit.
+    const counts: number[] = [];
+    for (const round of upTo(12)) {
+      const start = (at: number) =>
+        db.workflows("w").start(" ".repeat(4_000), { id: `${25 * round + at}` });
+      await slowly(25, start);
+      counts.push(await world.clock.drive(keptCount(db, 25 * round + 25)));
+    }
+    const [most, kept = 0] = [Math.max(...counts.slice(-4)), counts.at(-1)];
+    assert.ok(most > 40 && kept > 0 && kept < 300, `${counts.join()} histories`);
+    await slowly(140, (at) => db.records().set(`${at}`, Buffer.alloc(4_000)));
+    const left = await world.clock.drive(keptCount(db, 300));
     assert.ok(left < kept / 2, `${left} of ${kept} histories`);
     assert.match(world.warnings.join(), /disk space is short, so the oldest finished runs/);
   });
