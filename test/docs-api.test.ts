@@ -112,6 +112,7 @@ suite("the package's entry points", () => {
       "BackupResult",
       "Clock",
       "ConnectOptions",
+      "DocumentOptions",
       "EmbeddedTruba",
       "ListenOptions",
       "ListenToken",
