@@ -59,9 +59,10 @@ suite("work is delivered again if its last write fails after the handler's timeo
           const orders = db.sessions(session("orders", { silence: "3s" }));
           const repeats: number[] = [];
           await orders.create();
-          await orders.start("x", { tag: "t", requestId: "used" });
+          await orders.start("x", { tag: "t" });
           orders.handle(options, async (own) => {
             if (repeats.push(own.repeats) > 1) return own.delete();
+            await own.append("y", { requestId: "used" });
             stall(world);
             return write(db, own);
           });
