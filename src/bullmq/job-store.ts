@@ -157,7 +157,7 @@ export class JobStore {
       const tasks = db.queue({ name, settings, values, results: values });
       const stats = await tasks.stats().catch(async (error: unknown) => {
         if (!hasCode(error, "NOQUEUE")) throw error;
-        // If another process is first, `create` must not warn of the settings that it has chosen.
+        // If another process is first, `adopt` decides what becomes of its settings.
         await tasks.create({ ifAbsent: false }).catch((refusal: unknown) => {
           if (!hasCode(refusal, "QUEUEEXISTS")) throw refusal;
         });

@@ -201,7 +201,7 @@ suite("P11: a line of writes", () => {
     const { db, clock, take } = scripted();
     const queue = db.queue("q");
     const calls = [queue.create({ alter: true }), queue.pause()].map(codeOf);
-    for (const name of ["queue.create", "queue.alter", "queue.pause"]) {
+    for (const name of ["queue.create", "queue.alter", "definition.queue", "queue.pause"]) {
       await clock.advance(8_000);
       await take(name)[0].succeed();
     }

@@ -20,6 +20,7 @@ const tour = [
   "session list --state dead",
   "schedule create nightly --queue emails --cron '0 3 * * *' --payload digest",
   "schedule list",
+  "definition differences --queue emails",
   "schedule run nightly --queue emails",
   "record set user:7 Ann --expiry 1h",
   "record get user:7",

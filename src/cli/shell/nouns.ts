@@ -6,6 +6,7 @@ export const nouns = {
   workflow: "start, inspect, signal and retry workflow runs",
   session: "open, inspect and revive sessions",
   schedule: "create, pause and run schedules",
+  definition: "compare settings and schedules with those that the code has declared",
   record: "read, write and list records",
 } as const;
 

@@ -165,6 +165,15 @@ const outcomes: Outcomes = {
   "workflow.define": ({ created }, given) =>
     defined(created, `workflow ${shown(given["workflow"])}`, given),
 
+  "definition.differences": ({ settings, schedules }) =>
+    [
+      ...settings.map(
+        ({ setting, declared, actual }) =>
+          `${setting} is ${actual}; the code has declared ${declared}.`,
+      ),
+      ...schedules.map((name) => `Schedule ${shown(name)} has been edited.`),
+    ].join("\n") || "Nothing differs from the code's declarations.",
+
   "schedule.create": ({ created }, given) =>
     `${created ? "Created" : "Replaced"} ${schedule(given)}.`,
   "schedule.pause": (response, given) => changed(response.changed, "Paused", schedule(given)),

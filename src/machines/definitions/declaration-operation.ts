@@ -4,6 +4,7 @@ import { limits } from "../../base/limits.ts";
 import { shown } from "../../base/shown-value.ts";
 import { parseJson } from "../../patch/json-text.ts";
 import { parseInt64 } from "../../protocol/int64.ts";
+import { withoutFields } from "../../protocol/verbs/field.ts";
 import { policyDefaults } from "../../protocol/verbs/queue-policies.ts";
 import { checkedRequest } from "../../protocol/verbs/request-check.ts";
 import type { AnyRequest, RequestOf, VerbOf } from "../../protocol/verbs/requests.ts";
@@ -128,14 +129,23 @@ function schedulesOf(target: Target, text: string): Definition[] {
   return [...byName.values()].sort((a, b) => (a.schedule < b.schedule ? -1 : 1));
 }
 
+const scheduleFields = withoutFields(
+  verbs["schedule.create"].request,
+  "queue",
+  "kind",
+  "workflow",
+  "restart",
+);
+
 function scheduleOf(target: Target, item: Record<string, unknown>): Definition {
-  const { schedule, payload, priority, restart } = item;
+  const { schedule, payload, priority } = item;
   try {
-    if (restart !== undefined) throw new TrubaError("BADVALUE", "restart cannot be declared");
+    const unknown = Object.keys(item).find((name) => !Object.hasOwn(scheduleFields, name));
+    if (unknown !== undefined)
+      throw new TrubaError("BADVALUE", `${shown(unknown)} is not a field of a declared schedule`);
     const request = checkedRequest("schedule.create", {
       ...item,
       ...scheduleName(target, schedule as string),
-      ...(target.type !== "workflow" && { workflow: undefined }),
       ...(typeof payload === "string" && { payload: bytesOf(payload) }),
       ...(typeof priority === "string" && { priority: parseInt64(priority) ?? priority }),
     });

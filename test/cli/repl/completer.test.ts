@@ -30,7 +30,7 @@ suite("completion", () => {
   for (const [line, expected] of [
     [
       "",
-      ": SET GET DELETE WHERE INCR DECR INCRBY DECRBY record queue session workflow schedule doc help auth consistency heartbeat exit quit",
+      ": SET GET DELETE WHERE INCR DECR INCRBY DECRBY record queue session workflow schedule definition doc help auth consistency heartbeat exit quit",
     ],
     ["q", "q: queue quit"],
     ["se", "se: SET session"],

@@ -46,6 +46,10 @@ describe("shell commands for verbs", () => {
         "workflow.pushtask",
         "workflow.checktask",
         "workflow.receipt",
+        "definition.queue",
+        "definition.kind",
+        "definition.workflow",
+        "definition.contested",
       ],
     );
     for (const name of offered)

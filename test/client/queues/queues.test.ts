@@ -220,7 +220,7 @@ for (const way of ways) {
       await jobs.push("kept");
       const defined = without(await jobs.stats(), "health");
       await here.db.queue(queue("altered", limited)).create({ alter: true });
-      assert.equal(await jobs.create(), false, "without alter it stays as it is");
+      assert.equal(await here.db.queue("altered").create(), false, "it stays as it is");
       const { leaseMs, concurrency, rate, ratePeriodMs, keepMs } = await jobs.stats();
       assert.deepEqual(
         [leaseMs, concurrency, rate, ratePeriodMs, keepMs],

@@ -140,15 +140,16 @@ for (const way of ways) {
       assert.deepEqual(await orders.list(), []);
     });
 
-    test("create adds a kind once, alters it on request, and never alters a configured kind", async () => {
+    test("create adds a kind once, applies its settings, and never alters a configured kind", async () => {
       const repeatsAfter = async (name: string, repeats: number, alter: boolean) => {
         const sessions = here.db.sessions(session(name, { repeats }));
         await sessions.create({ alter });
         return (await sessions.kinds()).find((each) => each.kind === name)?.maxRepeats;
       };
       assert.equal(await repeatsAfter("made", 3, false), 3);
-      assert.equal(await repeatsAfter("made", 4, false), 3);
-      assert.equal(await repeatsAfter("made", 4, true), 4);
+      assert.equal(await repeatsAfter("made", 4, false), 4);
+      assert.equal(await repeatsAfter("made", 5, true), 5);
+      assert.equal(await repeatsAfter("configured", 4, false), 7);
       assert.equal(await repeatsAfter("configured", 4, true), 7);
       const bad = await refusal(here.db.sessions(session("bad", { silence: 1 })).create());
       assert.match(bad.message, /silenceMs is 1; it must be .* from 1000/);

@@ -48,7 +48,7 @@ class Sample {
   }
 
   async fill(): Promise<void> {
-    await this.#write("workflow.define", { workflow: "w" });
+    await this.#write("workflow.define", { workflow: "w", keepBytes: 2 ** 28 });
     for (let round = 0; round < 10; round++) {
       await this.#records();
       await this.#queue(round % 5 === 4);
@@ -121,6 +121,7 @@ class Sample {
     if (isDeleted) await this.#write("queue.delete", { queue });
     else {
       await this.#write("schedule.create", { schedule: "nightly", queue, cron: "0 3 1 1 *" });
+      await this.#write("definition.queue", { queue, maxSize: 1_000 });
       this.queues.push(queue);
     }
   }
@@ -320,6 +321,20 @@ suite("a restore into more partitions", () => {
     });
   }
 
+  test("after a split, every partition knows the declared schedules of a workflow", async () => {
+    await using world = await RequestsWorld.open({ partitions: 1 });
+    await world.call("definition.workflow", declared("a", "b", "c", "d", "e"));
+    await using split = await restored(await bytesOf(world.node.backups.stream()), {
+      partitions: 4,
+    });
+    await split.call("definition.workflow", declared("b", "f"));
+    const { schedules } = await split.call("schedule.list", {});
+    assert.deepEqual(
+      schedules.map(({ schedule }) => schedule),
+      ["b", "f"],
+    );
+  });
+
   test("a split partition reuses no id, version or queue number of its parent", async () => {
     await using world = await filledWorld({ partitions: 1 });
     const { number } = must(world.node.partitions[0]);
@@ -363,3 +378,8 @@ suite("a restore into more partitions", () => {
     assert.deepEqual(files.listSync("data"), []);
   });
 });
+
+function declared(...names: string[]) {
+  const schedules = names.map((schedule) => ({ schedule, cron: "0 3 1 1 *" }));
+  return { workflow: "w", schedules: JSON.stringify(schedules) };
+}

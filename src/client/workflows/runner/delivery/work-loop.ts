@@ -180,7 +180,7 @@ export class WorkLoop {
 
   /** Writes what must be durable, and starts the work that is due. False if there was none. */
   async #startWork(): Promise<boolean> {
-    const { host, held, replay, turns, steps } = this.#delivery;
+    const { held, replay, turns, steps } = this.#delivery;
     const { history, gate, attempts, work } = this.#parts;
     const due = this.#pace.mayStart ? work.due() : [];
     for (const call of due) if (attempts.mustAnnounce(call)) await attempts.announce(call);
