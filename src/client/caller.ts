@@ -218,9 +218,11 @@ export class Caller {
     this.unready = new UnreadyCalls(parts);
     this.declarations = new Declarations({
       ...parts,
+      logger: this.logger,
       unready: this.unready,
       retried: (attempt) => this.read(attempt),
       isNodeFull,
+      isTemporary: (error) => isNodeFull(error) || isTriedAgain(error),
     });
     this.#turns = new WriteTurns(parts);
     this.#backoff = new Backoff(parts.random, limits.clientRetryMinMs, limits.clientRetryMaxMs);

@@ -4,8 +4,9 @@
  * last. `machines/definitions/definitions.ts` has the rules.
  */
 import { offAbort, onAbort } from "../base/abort.ts";
-import { hasCode, type TrubaError } from "../base/errors.ts";
+import { errorText, hasCode, type TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
+import type { Logger } from "../base/logger.ts";
 import { present, without } from "../base/present.ts";
 import { checkAfter, type Clock, type Timer } from "../base/time/clock.ts";
 import type { CallOptions, Channel } from "../protocol/channel.ts";
@@ -38,10 +39,12 @@ export interface ScheduleSet {
 interface Parts {
   readonly channel: Channel;
   readonly clock: Clock;
+  readonly logger: Logger;
   readonly unready: UnreadyCalls;
   /** Repeats an attempt that may take effect twice. */
   retried<T>(attempt: (options: CallOptions) => Promise<T>): Promise<T>;
   isNodeFull(error: unknown): boolean;
+  isTemporary(error: unknown): boolean;
 }
 
 /** All that the client has declared for one target. A later value replaces an earlier one. */
@@ -207,15 +210,25 @@ export class Declarations {
     const due = [...this.#claims].filter(
       ([key, claim]) => claim.sending === undefined && (claim.isPostponed || contested.has(key)),
     );
-    await Promise.all(due.map(([, claim]) => this.#renew(claim)));
+    await Promise.all(due.map(([key, claim]) => this.#renew(key, claim)));
     this.#checkedAtMs = nowMs;
   }
 
-  async #renew(claim: Claim): Promise<void> {
+  /** Rejects if it is worth another try. After a refusal, the definition's next use reports it. */
+  async #renew(key: string, claim: Claim): Promise<void> {
     const fields = { ...claim.fields, ...(claim.isPostponed !== true && { renew: true }) };
-    const attempt = await this.#attemptOf({ ...claim, fields });
-    await attempt();
-    claim.isPostponed = false;
+    try {
+      const attempt = await this.#attemptOf({ ...claim, fields });
+      await attempt();
+      claim.isPostponed = false;
+    } catch (error) {
+      if (this.#parts.isTemporary(error)) throw error;
+      if (this.#claims.get(key) !== claim || this.#isClosed) return;
+      this.#claims.delete(key);
+      const { type, name } = claim.target;
+      const text = `the definition of ${type} "${name}" does not apply: ${errorText(error)}`;
+      this.#parts.logger.warn({}, text);
+    }
   }
 }
 

@@ -314,6 +314,21 @@ suite("during an upgrade", () => {
     assert.equal(await maxSize(), 5);
   });
 
+  test("settings that are refused afterwards are reported once, and not sent again", async (t) => {
+    const { mock } = t.mock.method(console, "warn", () => {});
+    await using here = await upgraded();
+    await here.clock.until(here.start().queue("sms", { maxSize: 5 }).create());
+    await here.call("queue.delete", { queue: "sms" });
+    await here.clock.until(here.node.upgrade.finish());
+    const numbers = new Set<number>();
+    for (let check = 0; check < 5; check++) {
+      await here.clock.advance("20s");
+      numbers.add(here.node.routes.reduce((sum, { number }) => sum + number, 0));
+    }
+    assert.deepEqual([numbers.size, mock.callCount()], [1, 1]);
+    assert.match(String(mock.calls[0]?.arguments[0]), /queue "sms" does not apply: .*no queue/);
+  });
+
   test("schedules raise the feature level", async () => {
     await using here = await upgraded();
     const sms = here.start().queue("sms", { schedules: { tidy: at3 } });
