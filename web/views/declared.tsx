@@ -9,6 +9,8 @@ import { type Answer, call } from "../verbs.ts";
 
 type Differences = Answer<"definition.differences">;
 
+const lasting = "That lasts until the code declares something else, or resets it.";
+
 interface Target {
   readonly type: string;
   readonly name: string;
@@ -33,7 +35,7 @@ export function ChangedSettings(target: Target) {
   if (changes.length === 0) return null;
   return (
     <Notice mild>
-      Differs from the code: {changes.join("; ")}. A restart does not change that.
+      Differs from the code: {changes.join("; ")}. {lasting}
     </Notice>
   );
 }
@@ -47,11 +49,7 @@ export function DeclaredMark(props: { differences: Differences; setting: string 
 export function EditedSchedule({ info }: { info: ScheduleInfo }) {
   const [type, name] = targetOf(info);
   if (!useDifferences({ type, name }).schedules.includes(info.schedule)) return null;
-  return (
-    <Notice mild>
-      Differs from the code: this schedule has been edited. A restart does not change that.
-    </Notice>
-  );
+  return <Notice mild>Differs from the code: this schedule has been edited. {lasting}</Notice>;
 }
 
 function labelOf({ type }: Target, setting: string): string {

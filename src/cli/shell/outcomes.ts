@@ -172,7 +172,7 @@ const outcomes: Outcomes = {
           `${setting} is ${actual}; the code has declared ${declared}.`,
       ),
       ...schedules.map((name) => `Schedule ${shown(name)} has been edited.`),
-    ].join("\n") || "Nothing differs from the code's declarations.",
+    ].join(" ") || "Nothing differs from the code's declarations.",
 
   "schedule.create": ({ created }, given) =>
     `${created ? "Created" : "Replaced"} ${schedule(given)}.`,

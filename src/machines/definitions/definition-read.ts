@@ -1,4 +1,5 @@
 /** Reads of declarations: `definition.contested` and `definition.differences`. */
+import { TrubaError } from "../../base/errors.ts";
 import type { AnyRequest, ResponseOf, VerbOf } from "../../protocol/verbs/requests.ts";
 import { checksumOf, keyOf } from "../schedules/schedule-row.ts";
 import { scheduleName, targetOf } from "./declaration-operation.ts";
@@ -6,23 +7,29 @@ import type { Target } from "./declaration-rows.ts";
 import { type DefinitionMachine, settingsOf, type Targets } from "./definitions.ts";
 
 type ReadVerb = VerbOf<"definition", "read">;
-type Differences = ResponseOf<"definition.differences">;
+type DefinitionRead = Extract<AnyRequest, { verb: ReadVerb }>;
+
+/** The response of one partition, which may lack the target. */
+export type DefinitionPage = ResponseOf<ReadVerb> | { readonly isMissing: true };
+
+const missingCodes = { queue: "NOQUEUE", kind: "NOKIND", workflow: "NOWORKFLOW" } as const;
 
 /** Throws TrubaError for a bad request. */
 export function readDefinitions(
-  asked: Extract<AnyRequest, { verb: ReadVerb }>,
+  asked: DefinitionRead,
   stack: Targets & { readonly definitions: DefinitionMachine },
   nowMs: number,
-): ResponseOf<ReadVerb> {
+): DefinitionPage {
   const { rows } = stack.definitions;
   if (asked.verb === "definition.contested") {
     const targets = rows.contestedAfter(nowMs - asked.request.withinMs);
     return { targets: targets.map(({ type, name }) => ({ [type]: name })) };
   }
   const target = targetOf(asked.request);
-  const parts = rows.get(target)?.parts;
-  if (parts === undefined) return { settings: [], schedules: [] };
-  const actual: Readonly<Record<string, unknown>> = { ...actualSettings(target, stack) };
+  const stored = actualSettings(target, stack);
+  if (stored === undefined) return { isMissing: true };
+  const actual: Readonly<Record<string, unknown>> = { ...stored };
+  const { parts = {} } = rows.get(target) ?? {};
   const settings = Object.entries(settingsOf(parts))
     .filter(([name, value]) => name !== "results" && (actual[name] ?? null) !== value)
     .map(([setting, value]) => ({
@@ -37,11 +44,16 @@ export function readDefinitions(
   return { settings, schedules };
 }
 
-/** Merges the responses of all partitions. Each may know a kind or workflow. */
-export function mergeDefinitions(pages: readonly ResponseOf<ReadVerb>[]): ResponseOf<ReadVerb> {
-  if (pages.every((page) => "targets" in page))
-    return { targets: distinct(pages.flatMap((page) => page.targets)) };
-  const all = pages as readonly Differences[];
+/** Merges the responses of all partitions. Throws TrubaError if none has the target. */
+export function mergeDefinitions(
+  asked: DefinitionRead,
+  pages: readonly DefinitionPage[],
+): ResponseOf<ReadVerb> {
+  if (asked.verb === "definition.contested")
+    return { targets: distinct(pages.flatMap((page) => ("targets" in page ? page.targets : []))) };
+  const all = pages.filter((page) => "settings" in page);
+  const { type, name } = targetOf(asked.request);
+  if (all.length === 0) throw new TrubaError(missingCodes[type], `there is no ${type} "${name}"`);
   return {
     settings: distinct(all.flatMap((page) => page.settings)),
     schedules: all.flatMap((page) => page.schedules).sort(),

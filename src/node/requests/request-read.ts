@@ -7,7 +7,10 @@ import { must } from "../../base/assert.ts";
 import { TrubaError, errorTable } from "../../base/errors.ts";
 import { maxLevel } from "../../base/feature-level.ts";
 import { limits } from "../../base/limits.ts";
-import { mergeDefinitions } from "../../machines/definitions/definition-read.ts";
+import {
+  type DefinitionPage,
+  mergeDefinitions,
+} from "../../machines/definitions/definition-read.ts";
 import { mergeSchedules } from "../../machines/schedules/schedule-read.ts";
 import { sessionSlot } from "../../machines/sessions/session-id.ts";
 import { checkRunCursor } from "../../machines/workflows/run-list.ts";
@@ -93,7 +96,7 @@ function* planOf(given: AnyRequest, routes: readonly PartitionRoute[]): Plan<obj
   if (asked.verb === "definition.contested" || asked.verb === "definition.differences") {
     // A node of the previous release may hold one of the partitions.
     if (routes.some(({ level }) => level < maxLevel)) throw waitsForUpgrade(asked.verb);
-    return mergeDefinitions((yield step) as ResponseOf<typeof asked.verb>[]);
+    return mergeDefinitions(asked, (yield step) as DefinitionPage[]);
   }
   if (asked.verb === "workflow.list") {
     checkRunCursor(asked.request);

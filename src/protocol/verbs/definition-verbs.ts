@@ -121,6 +121,6 @@ export const definitionVerbs = defineVerbs(common, {
       ),
       schedules: list(text("name of a declared schedule that has been edited")),
     },
-    errors: ["NOTSUPPORTED"],
+    errors: ["NOQUEUE", "NOKIND", "NOWORKFLOW", "NOTSUPPORTED"],
   },
 });
