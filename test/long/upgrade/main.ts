@@ -19,6 +19,7 @@ import { pathToFileURL } from "node:url";
 import { parseArgs } from "node:util";
 import { must } from "../../../src/base/assert.ts";
 import type * as browser from "../../../src/browser.ts";
+import { connect as currentHttp } from "../../../src/client/http/connect-http.ts";
 import * as current from "../../../src/index.ts";
 import { main, builtLibrary, libraryBeside, programIn } from "../../support/build.ts";
 import { eventually } from "../../support/checks.ts";
@@ -164,6 +165,7 @@ async function upgrade(engine: string, database?: PostgresServer): Promise<void>
   };
   const command = (...words: string[]) => run([...words, "--address", cluster.node(1).address]);
   await step("three old nodes");
+  await assertDefinitionsWait(cluster.node(0));
   await step("n1 upgraded", restart(0, main));
   await step("n2 upgraded", restart(1, main));
   await step("n3 upgraded", restart(2, main));
@@ -199,6 +201,16 @@ async function upgrade(engine: string, database?: PostgresServer): Promise<void>
   console.log(
     `${engine}: All held: ${tags.length} rounds of every verb (${interrupted} more lost their connection), ${operations} linearizable accesses, ${tasks} tasks done once`,
   );
+}
+
+/** An old node lacks the verbs of definitions. Settings wait, and schedules are refused. */
+async function assertDefinitionsWait({ address, url }: ServerProcess): Promise<void> {
+  for (const connect of [() => current.connect(address), () => currentHttp(url)]) {
+    await using db = await connect();
+    await db.queue("declared", { maxSize: 5 }).create();
+    const scheduled = db.queue("declared", { schedules: { nightly: { cron: "@daily" } } });
+    await assert.rejects(scheduled.create(), { code: "NOTSUPPORTED", message: /upgrade it/ });
+  }
 }
 
 async function levelOf({ url }: ServerProcess): Promise<number> {
