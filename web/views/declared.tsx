@@ -43,7 +43,12 @@ export function ChangedSettings(target: Target) {
 export function DeclaredMark(props: { differences: Differences; setting: string }) {
   const found = props.differences.settings.find(({ setting }) => setting === props.setting);
   if (found === undefined) return null;
-  return <Badge tone="mild">declared: {valueText(found.setting, found.declared)}</Badge>;
+  return (
+    <>
+      {" "}
+      <Badge tone="mild">declared: {valueText(found.setting, found.declared)}</Badge>
+    </>
+  );
 }
 
 export function EditedSchedule({ info }: { info: ScheduleInfo }) {

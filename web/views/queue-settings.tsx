@@ -40,7 +40,8 @@ export function QueueSettings({ stats }: { stats: Stats }) {
             return [
               label,
               <>
-                {initial || "none"} {mark}
+                {initial || "none"}
+                {mark}
               </>,
             ] as const;
           }),

@@ -42,7 +42,11 @@ async function exportOfShop({ address }: ServerProcess): Promise<string[]> {
   const only = "mails,{hooks},{hooks}.dead,alerts,cart,order,plan";
   const { code, stdout, stderr } = await run(["export", "--only", only, "--address", address]);
   assert.equal(code, 0, stderr);
-  return stdout.split("\n").toSorted();
+  // The partitions share the default of this setting.
+  return stdout
+    .replaceAll(/"keepBytes":\d+,/g, "")
+    .split("\n")
+    .toSorted();
 }
 
 /** Leaves a dead letter in a queue of another slot, and a backup `old.backup` and an archive. */

@@ -70,7 +70,10 @@ suite("truba repl: queues and sessions", { skip: notBuilt || noTerminal }, () =>
     await terminal.ask(`session get ${session}`, /record 1 +first step\nrecord 2 +second$/);
     await terminal.ask(`session store ${handle} AFTER 0`, /^status {2}stored\ndue at {2}2/);
     await terminal.ask(`session delete ${handle}`, /^Error: /);
-    const taken = await terminal.ask("session take order WAIT 5", /record 2 +second$/);
+    const taken = await terminal.ask(
+      "session take order WAIT 5",
+      /record 2 +second\nsilence +30 s$/,
+    );
     const [newEpoch = ""] = groupsOf(/epoch +(\d+)/.exec(taken));
     await terminal.ask(`session delete ${session} ${newEpoch}`, "deleted  yes");
     await terminal.ask("session list", "No sessions");
