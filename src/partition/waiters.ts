@@ -25,9 +25,18 @@ import { FairShare } from "./fair-share.ts";
 import { LogAlarm } from "./log-alarm.ts";
 import type { ProposalTarget } from "./proposal-target.ts";
 import { Watchers } from "./watchers.ts";
-import { type WorkSource, type WorkView, hostLost, keyOf, localWork } from "./work-view.ts";
+import {
+  type WorkSource,
+  type WorkView,
+  hostLost,
+  keyOf,
+  localWork,
+  queueDeleted,
+} from "./work-view.ts";
 
 export interface Waiter {
+  /** It goes on after it has received items. */
+  readonly isSubscription?: boolean;
   /** Who waits, for the list of a queue's workers. */
   readonly taker?: { readonly owner: Owner; readonly name?: string | undefined } | undefined;
   /** How many items the waiter would accept now. With 0, it still stays in the wait queue. */
@@ -89,6 +98,8 @@ export class Waiters implements OutcomeSink {
   readonly #pending = new Set<WaitQueue>();
   /** The number of tasks that the open batch pushes, for each awaited queue. */
   readonly #pushed = new Map<string, number>();
+  /** Subscriptions whose queue was deleted, until they have been told. */
+  readonly #orphans = new Map<Waiter, string>();
   readonly #asked = new Map<number, Asked>();
   #nextTag = 1;
   #count = 0;
@@ -109,6 +120,7 @@ export class Waiters implements OutcomeSink {
     for (const waitQueue of this.#waitQueues.values()) this.#pending.add(waitQueue);
     this.watchers.attachTo(stack);
     this.#noticesMissed();
+    stack.queues.watchDeletions((queue) => this.#queueDeleted(queue));
     stack.queues.onReady = (queue) => {
       this.onReady?.(queue);
       if (this.#waitQueues.size === 0) return;
@@ -148,7 +160,7 @@ export class Waiters implements OutcomeSink {
 
   /** Whether there are waiters to serve, or stale watchers to wake. */
   get waits(): boolean {
-    return this.#waitQueues.size > 0 || this.watchers.isStale;
+    return this.#waitQueues.size > 0 || this.watchers.isStale || this.#orphans.size > 0;
   }
 
   /** The number of waiters. */
@@ -249,6 +261,7 @@ export class Waiters implements OutcomeSink {
   /** Proposes pops and takes for ready items. Called when all committed entries are applied. */
   serve(): void {
     if (this.watchers.isStale) this.watchers.wakeAll();
+    if (this.#orphans.size > 0) this.#refuseOrphans();
     const nowMs = this.#partition.time.now();
     const pending = [...this.#pending];
     this.#pending.clear();
@@ -300,6 +313,7 @@ export class Waiters implements OutcomeSink {
   /** Rejects all waiters and watchers with `outcome`. */
   refuseAll(outcome: ErrorOutcome): void {
     this.watchers.wakeAll(outcome);
+    this.#refuseOrphans();
     this.#due.clear();
     const waitQueues = [...this.#waitQueues.values()];
     this.#waitQueues.clear();
@@ -325,6 +339,25 @@ export class Waiters implements OutcomeSink {
 
   get #partition(): ProposalTarget {
     return (this.#forwarded ?? this.#local).partition;
+  }
+
+  /**
+   * The queue may exist again before the waiters are served. Its workers must still learn of the
+   * deletion, because the new queue lacks the settings that they have declared.
+   */
+  #queueDeleted(queue: string): void {
+    if (this.isForwarded || queue === "default") return;
+    for (const waiter of this.of({ queue })) {
+      if (waiter.isSubscription !== true) continue;
+      this.leave({ queue }, waiter);
+      this.#orphans.set(waiter, queue);
+    }
+  }
+
+  #refuseOrphans(): void {
+    const orphans = [...this.#orphans];
+    this.#orphans.clear();
+    for (const [waiter, queue] of orphans) waiter.refused(queueDeleted(queue));
   }
 
   #noticesMissed(): void {

@@ -94,8 +94,9 @@ for (const way of ways)
       for (const expected of [2, 4]) {
         await until(async () => count >= expected && (await plain.count()).leased === 0);
         assert.deepEqual([count, (await plain.count()).waiting], [expected, 3]);
-        await plain.delete();
-        if (expected === 2) await fill();
+        // The node may apply both at once, so that the queue is never seen missing.
+        if (expected === 2)
+          await Promise.all([plain.delete(), way === "over HTTP" || plain.create()]).then(fill);
       }
     });
 

@@ -87,6 +87,7 @@ export class QueueTables {
   readonly #deleted: NumberSet;
   /** Called when the queue has a task that is ready for delivery. */
   onReady: ((queue: string) => void) | undefined;
+  onDelete: ((queue: string) => void) | undefined;
   /** Called for each task event. `task` is omitted if the queue itself was altered or deleted. */
   onEvent: ((queue: string, task?: number) => void) | undefined;
   /** Called before a purge, or the deletion of its queue, drops a task. */

@@ -93,6 +93,11 @@ export class QueueMachine implements TimedMachine, Holder {
     this.#tables.onEvent = listener;
   }
 
+  /** Registers a listener for the deletion of queues. It runs during apply too. */
+  watchDeletions(listener: (queue: string) => void): void {
+    this.#tables.onDelete = listener;
+  }
+
   /** Registers a listener for the tasks that a purge or deletion of the queue drops. */
   watchDrops(queue: string, listener: (task: DroppedTask) => void): void {
     this.#tables.onDrop = (number) => {

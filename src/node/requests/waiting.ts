@@ -208,6 +208,7 @@ export class WaitingTake implements Waiter {
 
 /** A subscription's waiter. Takes items as they become available, up to its credit. */
 export class CreditWaiter implements Waiter {
+  readonly isSubscription = true;
   readonly #parts: WaitingParts;
   readonly #items: (outcome: Outcome) => void;
   readonly #ended: (outcome: ErrorOutcome) => void;

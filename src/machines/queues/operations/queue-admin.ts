@@ -174,6 +174,7 @@ export function deleteQueue(tables: QueueTables, operation: OperationReader): Qu
   tables.queues.remove(queue.nameBytes);
   tables.events.removeCounter(queue.number);
   tables.breakers.forget(queue.number);
+  tables.onDelete?.(queue.name);
   tables.context.deleted({ type: "queue", name: queue.name });
   return changed;
 }
