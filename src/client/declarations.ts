@@ -80,7 +80,7 @@ export class Declarations {
 
   /**
    * Sends the declaration, unless this client has. Rejects with TrubaError, or with the signal's
-   * reason. If the node cannot take it for now, the work must go on, so it is postponed.
+   * reason. On a full node, without a majority or during an upgrade, it is postponed instead.
    */
   apply(declaration: Declaration | undefined, signal?: AbortSignal): Promise<unknown> | undefined {
     if (declaration === undefined) return undefined;

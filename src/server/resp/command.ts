@@ -9,17 +9,12 @@ import type { OutcomeSink } from "../../partition/answer.ts";
 import type { RespWriter } from "../../protocol/resp/resp-writer.ts";
 import type { NeededRole } from "../access.ts";
 import { type Call, bytesOf, isWord, textOf } from "./call.ts";
+import type { VerbFacts } from "../../protocol/verbs/verb-facts.ts";
 import type { ReadScope } from "./request-order.ts";
 import type { RespClient, WriteReply } from "./resp-client.ts";
 
 export type CommandGroup =
-  | "records"
-  | "queues"
-  | "sessions"
-  | "workflows"
-  | "schedules"
-  | "definitions"
-  | "documents"
+  | VerbFacts["group"]
   | "subscriptions"
   | "transactions"
   | "functions"

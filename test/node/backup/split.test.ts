@@ -48,7 +48,7 @@ class Sample {
   }
 
   async fill(): Promise<void> {
-    await this.#write("workflow.define", { workflow: "w", keepBytes: 2 ** 28 });
+    await this.#write("workflow.define", { workflow: "w", keepBytes: 2 ** 27 });
     for (let round = 0; round < 10; round++) {
       await this.#records();
       await this.#queue(round % 5 === 4);
