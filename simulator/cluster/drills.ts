@@ -90,7 +90,7 @@ export class Drills {
     }
     requests.closeOwner(owner);
     await this.#until("the task of a closed connection is back", 2_000, () =>
-      follower.node?.partitions.every(({ stack }) => stack.heldBy(owner) === 0),
+      follower.node?.partitions.every((each) => each.hasState && each.stack.heldBy(owner) === 0),
     );
   }
 

@@ -158,6 +158,7 @@ export class DatabaseCluster implements ClusterPort, DatabaseWorld {
   }
 
   #check(host: number, replica: Partition): void {
+    if (!replica.hasState) return;
     const { id, position, number, timestamp, digest, log } = replica;
     this.oracle.times.note(id, number, lastOperationMs(replica));
     this.trace.mix("host", host, id, position, number);

@@ -130,8 +130,9 @@ export class InboxWorkload {
   get isClean(): boolean {
     return this.#cluster.machines.every(
       ({ node }) =>
-        node?.partitions.every(({ stack }) => stack.inbox.positions().length === 0) &&
-        sessionsOf(node).length === 0,
+        node?.partitions.every(
+          (each) => each.hasState && each.stack.inbox.positions().length === 0,
+        ) && sessionsOf(node).length === 0,
     );
   }
 

@@ -13,8 +13,6 @@ export interface MemoryBudget {
   readonly limitBytes: number;
   /** The part of the limit that data may use. */
   readonly dataBytes: number;
-  /** Whether the budget leaves headroom for transferring the largest partition's checkpoint. */
-  readonly reservesTransfer: boolean;
 }
 
 export interface MemoryReport extends MemoryBudget {

@@ -141,7 +141,7 @@ export class LocalReplicas {
   follow(heard?: Roster): void {
     let { roster } = this;
     const first = must(this.#node.partitions[0]);
-    const logged = first.isAbsent ? undefined : first.stack.members;
+    const logged = first.hasState ? first.stack.members : undefined;
     // Never go back to an older roster, although a lagging log or peer may offer one. It could
     // delete a replica that has become a voter, or recreate a deleted one under its old id.
     if (logged !== undefined && logged.version > roster.version) roster = readRoster(logged.text);

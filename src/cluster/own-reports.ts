@@ -6,7 +6,7 @@ import type { Checkpoints } from "./transfer/checkpoints.ts";
 import type { ClusterNode } from "./cluster-parts.ts";
 import type { Directory } from "./directory.ts";
 import { isReplicaCaughtUp } from "./roster/reconciler.ts";
-import { bytesOf, totalsOf } from "./partition-totals.ts";
+import { totalsOf } from "./partition-totals.ts";
 import type { ReplicaReport } from "./links/replica-report.ts";
 import type { LocalReplicas } from "./local-replicas.ts";
 
@@ -50,15 +50,15 @@ export class OwnReports {
     const localPartition = must(node.partitions[partition]);
     const { term, role, configuration } = group.raft;
     const lead =
-      role === roles.leader
+      role === roles.leader && localPartition.hasState
         ? { learners: this.#learners(partition, group), totals: totalsOf(localPartition) }
         : undefined;
     const service = this.#service(partition);
     return {
       partition,
       term,
-      bytes: bytesOf(localPartition),
-      valueBytes: localPartition.isAbsent ? 0 : localPartition.stack.values.liveBytes,
+      bytes: localPartition.state.usedBytes,
+      valueBytes: localPartition.hasState ? localPartition.stack.values.liveBytes : 0,
       service,
       voters: configuration.voters,
       lead,

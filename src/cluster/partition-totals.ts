@@ -19,11 +19,5 @@ export function totalsOf({ stack, number: operations }: Partition): PartitionTot
 
 /** The disk space that a copy of a replica needs. Its rows must fit twice, for a merge. */
 export function diskBytesOf(partition: Partition): number {
-  return partition.isAbsent ? 0 : 2 * partition.state.liveBytes + partition.stack.values.liveBytes;
-}
-
-/** The memory that a replica uses. */
-export function bytesOf({ state }: Pick<Partition, "state">): number {
-  const untouchedBytes = state.slab.memoryBytes - state.slab.touchedBytes;
-  return state.memoryBytes - untouchedBytes + state.heap.bytes;
+  return partition.hasState ? 2 * partition.state.liveBytes + partition.stack.values.liveBytes : 0;
 }

@@ -25,13 +25,6 @@ export interface OwnProcess {
   boundGarbage(bound: { dataBytes: number; maxBytes: number }): void;
 }
 
-export interface MemoryUse {
-  /** The size of all partitions and documents. */
-  readonly dataBytes: number;
-  /** The size of the largest partition if a peer's checkpoint could replace it, otherwise 0. */
-  readonly transferBytes: number;
-}
-
 export function budgetOf(options: MemoryOptions): MemoryBudget {
   const { maxBytes, machineBytes, ownProcess, hasFilesInMemory } = options;
   const limitBytes = maxBytes ?? machineBytes;
@@ -41,13 +34,12 @@ export function budgetOf(options: MemoryOptions): MemoryBudget {
     // A server controls its garbage, so by default it reserves only enough to prevent an abort.
     const share = limitBytes * limits.memoryResidentMaxRatio;
     const dataBytes = Math.floor(Math.max(share - runtimeBytes, share / 4));
-    return { limitBytes, dataBytes, reservesTransfer: false };
+    return { limitBytes, dataBytes };
   }
   // The remainder is for requests in flight, checkpoints, garbage, and the allocator's gaps.
   const dataBytes = Math.max((limitBytes - runtimeBytes) * limits.memoryDataRatio, limitBytes / 8);
   const copies = maxBytes === undefined && hasFilesInMemory ? limits.memoryFileCopiesCount : 1;
-  const reservesTransfer = maxBytes !== undefined;
-  return { limitBytes, dataBytes: Math.floor(dataBytes / copies), reservesTransfer };
+  return { limitBytes, dataBytes: Math.floor(dataBytes / copies) };
 }
 
 /**
@@ -67,15 +59,6 @@ export function hostedCapacity(
 }
 
 /**
- * Returns the used fraction of the budget; 1 means full. A replica that installs a checkpoint holds
- * both the old and the new state. It applies no writes meanwhile, so half of the new state fits
- * into the memory reserved for requests.
- */
-export function fillRatio(budget: MemoryBudget, { dataBytes, transferBytes }: MemoryUse): number {
-  return (dataBytes + (budget.reservesTransfer ? transferBytes / 2 : 0)) / budget.dataBytes;
-}
-
-/**
  * The cache of values gets half of the budget that the data leaves, so it shrinks before
  * MEMORYFULL. Evicted values stay resident until a full collection, and need the other half.
  */
@@ -92,11 +75,6 @@ export function cacheBytesOf(options: MemoryOptions | undefined, dataBytes: numb
   const shareBytes = options.ownProcess === undefined ? budget.limitBytes / 16 : Infinity;
   const maxBytes = options.maxBytes ?? Math.min(limits.valueCacheDefaultBytes, shareBytes);
   return Math.min(Math.max((budget.dataBytes - dataBytes) / 2, minBytes), maxBytes);
-}
-
-/** The largest replica that raises the fill ratio by no more than `ratio`. */
-export function replicaBytesWithin(budget: MemoryBudget, ratio: number): number {
-  return ratio / fillRatio(budget, { dataBytes: 1, transferBytes: 1 });
 }
 
 /**

@@ -25,7 +25,6 @@ import type {
   MemoryReport,
 } from "../cluster/cluster-view.ts";
 import type { Directory } from "../cluster/directory.ts";
-import { bytesOf } from "../cluster/partition-totals.ts";
 import type { Documents } from "../documents/documents.ts";
 import { type Growth, growthRanks } from "../machines/growth.ts";
 import { errorOutcome } from "../machines/outcome.ts";
@@ -37,12 +36,9 @@ import type { ValueStore } from "../values/value-store.ts";
 import type { MemoryRefusals } from "./condition.ts";
 import {
   type MemoryOptions,
-  type MemoryUse,
   budgetOf,
   cacheBytesOf,
-  fillRatio,
   hostedCapacity,
-  replicaBytesWithin,
   withResident,
 } from "./memory-budget.ts";
 
@@ -55,7 +51,6 @@ interface LimitedNode {
   readonly cluster: ClusterView;
   readonly peers: { readonly directory: Pick<Directory, "forwards" | "hasReplica"> };
   readonly identity: { readonly nodeId: number; readonly name: string };
-  readonly requests: { readonly isAlone: boolean };
   checkpoint(): Promise<boolean>;
 }
 
@@ -144,7 +139,7 @@ export class MemoryLimit {
    */
   get spareBytes(): number {
     if (this.budget === undefined) return Infinity;
-    return replicaBytesWithin(this.budget, warnRatio - this.ratio);
+    return (warnRatio - this.ratio) * this.budget.dataBytes;
   }
 
   get warning(): string | undefined {
@@ -198,15 +193,15 @@ export class MemoryLimit {
 
   #measure(): void {
     const { node, options } = this.#parts;
-    const use = this.#use();
+    const dataBytes = this.#usedBytes();
     const fills = this.#rowFills();
-    node.values.resizeCache(cacheBytesOf(options, use.dataBytes));
+    node.values.resizeCache(cacheBytesOf(options, dataBytes));
     this.#measuredSize = this.#size;
-    this.dataBytes = use.dataBytes;
+    this.dataBytes = dataBytes;
     if (this.budget !== undefined) {
-      const ratio = fillRatio(this.budget, use);
+      const ratio = dataBytes / this.budget.dataBytes;
       const own = options?.ownProcess;
-      const heldBytes = use.dataBytes + node.values.cacheBytes;
+      const heldBytes = dataBytes + node.values.cacheBytes;
       const spareBytes = Math.max(0, this.budget.dataBytes - heldBytes);
       // A nearly full node also needs memory for its frequent checkpoints.
       const maxBytes = this.budget.limitBytes / (ratio < warnRatio ? 16 : 32) + spareBytes / 4;
@@ -216,15 +211,15 @@ export class MemoryLimit {
       this.#hostedBytes = hostedCapacity(this.#hostedBytes, {
         limitBytes: this.budget.limitBytes,
         processBytes: processBytes ?? 0,
-        dataBytes: use.dataBytes,
+        dataBytes,
       });
-      const hostedRatio = use.dataBytes / this.#hostedBytes;
+      const hostedRatio = dataBytes / this.#hostedBytes;
       this.ratio = Math.max(withResident(ratio, this.budget, resident), hostedRatio);
       this.#isFull = this.ratio >= (this.#isFull ? resumeRatio : 1);
       fills.push({
         node: node.identity.nodeId,
         name: node.identity.name,
-        dataBytes: use.dataBytes,
+        dataBytes,
         limitBytes: this.budget.limitBytes,
         processBytes,
         ratio: this.ratio,
@@ -235,12 +230,12 @@ export class MemoryLimit {
     }
     const before = this.#sizes;
     if (node.peers.directory.forwards)
-      this.#sizes = node.partitions.map((each) => (each.serves ? bytesOf(each) : undefined));
+      this.#sizes = node.partitions.map((each) => (each.serves ? each.state.usedBytes : undefined));
     for (const member of node.cluster.nodes()) {
       const { memory } = member;
       if (member.isSelf || !member.isUp || memory === undefined) continue;
       if (!this.#sizesAt.has(memory)) this.#sizesAt.set(memory, before);
-      fills.push(this.#fillOf(member, memory, use));
+      fills.push(this.#fillOf(member, memory));
     }
     fills.sort((a, b) => b.ratio - a.ratio);
     this.#fills = fills;
@@ -283,7 +278,7 @@ export class MemoryLimit {
   #updatePressure(): void {
     const { partitions } = this.#parts.node;
     let failureBytes = 0;
-    for (const each of partitions) if (!each.isAbsent) failureBytes += each.stack.failureBytes;
+    for (const each of partitions) if (each.hasState) failureBytes += each.stack.failureBytes;
     const failuresShare = Math.min(1, failureBytes / (this.dataBytes || 1));
     this.#pressureIn = partitions.map(({ id }) => {
       const admits = this.#admitsIn[id] ?? this.#admits;
@@ -296,20 +291,14 @@ export class MemoryLimit {
   /**
    * Estimates a peer's usage from local growth, because its own report is up to two seconds old.
    */
-  #fillOf({ node, name }: KnownNode, memory: MemoryReport, use: MemoryUse): Fill {
+  #fillOf({ node, name }: KnownNode, memory: MemoryReport): Fill {
     const { directory } = this.#parts.node.peers;
     const { limitBytes } = memory;
     const least = memory.isFull ? 1 : 0;
     if (!directory.forwards) {
-      const ratio = Math.max(fillRatio(memory, use), least);
-      return {
-        node,
-        name,
-        limitBytes,
-        dataBytes: use.dataBytes,
-        ratio,
-        fitsBegun: fitsBegun(memory, ratio),
-      };
+      const { dataBytes } = this;
+      const ratio = Math.max(dataBytes / memory.dataBytes, least);
+      return { node, name, limitBytes, dataBytes, ratio, fitsBegun: fitsBegun(memory, ratio) };
     }
     const before = this.#sizesAt.get(memory) ?? [];
     let grownBytes = 0;
@@ -327,17 +316,13 @@ export class MemoryLimit {
     };
   }
 
-  #use(): MemoryUse {
-    const { partitions, documents, values, load, requests } = this.#parts.node;
-    const sizes = partitions.map((each) => (each.isAbsent ? 0 : bytesOf(each)));
-    return {
-      // Operations in flight were admitted, and will be applied.
-      dataBytes: sizes.reduce(
-        (sum, bytes) => sum + bytes,
-        documents.memoryBytes + values.files.memoryBytes + load.bytes,
-      ),
-      transferBytes: requests.isAlone ? 0 : Math.max(...sizes),
-    };
+  #usedBytes(): number {
+    const { partitions, documents, values, load } = this.#parts.node;
+    // Operations in flight were admitted, and will be applied.
+    return partitions.reduce(
+      (sum, each) => sum + (each.isAbsent ? 0 : each.state.usedBytes),
+      documents.memoryBytes + values.files.memoryBytes + load.bytes,
+    );
   }
 
   /** `fills` must be sorted with the fullest member first. */

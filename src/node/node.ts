@@ -264,9 +264,9 @@ export class Node {
     return this.#replicas.partitions;
   }
 
-  /** The replicas that are on this node. */
+  /** The replicas that are on this node, except those that are loading a checkpoint. */
   get replicas(): Partition[] {
-    return this.partitions.filter(({ isAbsent }) => !isAbsent);
+    return this.partitions.filter(({ hasState }) => hasState);
   }
 
   /** Whether large values stay on disk. */

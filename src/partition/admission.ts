@@ -36,6 +36,7 @@ interface AdmissionParts {
   readonly idRoom: RequestIdBudget;
   readonly reserve: SharedReserve | undefined;
   readonly isAbsent: boolean;
+  readonly hasState: boolean;
   readonly isDamaged: boolean;
   readonly serves: () => boolean;
   readonly targetLevel: () => number;
@@ -154,6 +155,7 @@ export class Admission implements LocalLimits {
     write?: Write,
   ): ErrorOutcome | undefined {
     if (this.#refusal !== undefined) {
+      if (requestId !== undefined && !this.#parts.hasState) return this.noState();
       // A retried request adds no data, and its client needs the original response.
       const isRepeat = requestId !== undefined && this.#isRepeat(requestId, must(write));
       const needed = isRepeat ? Math.min(growth, growthRanks.settings) : growth;
@@ -171,7 +173,7 @@ export class Admission implements LocalLimits {
 
   /** Like {@link admit}, but also checks what the operation needs: its level and disk space. */
   refusalOf(operation: Operation, requestId?: Buffer): ErrorOutcome | undefined {
-    if (this.#parts.isAbsent) return this.noReplica();
+    if (!this.#parts.hasState) return this.noState();
     const growth =
       this.#refusal === undefined ? growthRanks.data : this.#reserve.growthOfOperation(operation);
     return (
@@ -182,7 +184,7 @@ export class Admission implements LocalLimits {
   }
 
   refusalOfEncoded({ bytes, growth, level }: EncodedOperation): ErrorOutcome | undefined {
-    if (this.#parts.isAbsent) return this.noReplica();
+    if (!this.#parts.hasState) return this.noState();
     return (
       this.admit(this.#reserve.growthOfEncoded(bytes, growth), requestIdIn(bytes), bytes) ??
       this.#whyUnsupported(level) ??
@@ -191,7 +193,7 @@ export class Admission implements LocalLimits {
   }
 
   refusalOfAtomic(group: AtomicOperations, requestId?: Buffer): ErrorOutcome | undefined {
-    if (this.#parts.isAbsent) return this.noReplica();
+    if (!this.#parts.hasState) return this.noState();
     const growth =
       this.#refusal === undefined ? growthRanks.data : this.#reserve.growthOfAtomic(group);
     let refusal =
@@ -205,7 +207,7 @@ export class Admission implements LocalLimits {
   /** A stall rejects a read only if the replica `isBehind` the barrier of an earlier one. */
   mustAcceptRead(isBehind: boolean): void {
     if (this.#parts.lifecycle.isStopped) throw errorOf(stopped);
-    if (this.#parts.isAbsent) throw errorOf(this.noReplica());
+    if (!this.#parts.hasState) throw errorOf(this.noState());
     if (this.#isMember && this.isLeaderless) throw errorOf(this.noLeader());
     const { refusal } = this.#stall;
     if (refusal !== undefined && isBehind) throw errorOf(refusal);
@@ -242,7 +244,7 @@ export class Admission implements LocalLimits {
   /** The replica's own reason to reject every operation, whatever the node allows. */
   whyRejected(): ErrorOutcome | undefined {
     if (this.#parts.lifecycle.isStopped) return stopped;
-    if (this.#parts.isAbsent) return this.noReplica();
+    if (!this.#parts.hasState) return this.noState();
     if (this.isLeaderless) return this.noLeader();
     if (!this.#parts.serves()) return this.#catchingUp();
     return this.#stall.refusal;
@@ -253,7 +255,8 @@ export class Admission implements LocalLimits {
     return errorOutcome("LOADING", text, limits.notLeaderRetryAfterMs);
   }
 
-  noReplica(): ErrorOutcome {
+  noState(): ErrorOutcome {
+    if (!this.#parts.isAbsent) return this.#catchingUp();
     const text = this.#parts.isDamaged
       ? `this node's replica of partition ${this.#parts.id} is damaged; use another node, and run "truba status"`
       : `this node has no replica of partition ${this.#parts.id}`;

@@ -7,8 +7,9 @@
  *     serves    accepts operations; without a known leader they are held for a limited time
  *     leads     its log leads; it also proposes the leader's own operations (leadership.ts)
  *
- * When a checkpoint replaces the state, a new object takes over the pending requests. lifecycle.ts
- * lists this and the other endings. Invariants:
+ * When a checkpoint replaces the state, a new object takes over the pending requests. While that
+ * one loads, a stand-in without a state keeps them, so that memory never holds two states.
+ * lifecycle.ts lists this and the other endings. Invariants:
  *
  * 1. An object holds one state. It is loaded before any entry is applied, and only moves forward.
  * 2. A successor shares the pipeline of its predecessor, which must therefore be frozen.
@@ -82,6 +83,8 @@ import { type WriterProgress, Writers } from "./writers.ts";
 export interface PartitionParts {
   /** Whether this is the placeholder of a damaged replica. */
   readonly isDamaged?: boolean;
+  /** Set by {@link Partition.standIn}. */
+  readonly standsIn?: boolean;
   readonly id: number;
   readonly log: SharedLog;
   readonly store: CheckpointStore;
@@ -150,13 +153,17 @@ export class Partition implements ProposalTarget {
   readonly state: State;
   /** Whether this node has no replica of the partition. */
   readonly isAbsent: boolean;
+  /** False without a replica, and for a stand-in. Then {@link stack} throws. */
+  readonly hasState: boolean;
   readonly checkpointer: Checkpointer;
   /** The pops, takes and subscriptions that wait for work in this partition. */
   readonly waiters: Waiters;
   /** The number of operations in each batch that this object has sealed. */
   readonly batches = new Histogram(batchBounds);
   readonly #parts: PartitionParts;
-  readonly #lifecycle = new Lifecycle();
+  readonly #lifecycle: Lifecycle;
+  /** The feature level of the state that a stand-in has replaced. */
+  readonly #formerLevel: number | undefined;
   /** How the predecessor ended, if this object has one. */
   readonly #replacement: Replacement | undefined;
   readonly #taskWarnings: TaskWarnings;
@@ -204,6 +211,10 @@ export class Partition implements ProposalTarget {
     this.log = parts.log;
     this.#parts = parts;
     this.isAbsent = parts.log instanceof AbsentLog;
+    const former = parts.standsIn === true ? must(before) : undefined;
+    this.hasState = !this.isAbsent && former === undefined;
+    this.#lifecycle = former === undefined ? new Lifecycle() : former.#lifecycle;
+    this.#formerLevel = former?.level;
     this.state = new State(parts.random.u32());
     this.#stack = new MachineStack(this.state, this.#moment, parts);
     this.#stack.notices.isWanted = true;
@@ -218,7 +229,7 @@ export class Partition implements ProposalTarget {
       else if (this.ledTerm > 0) parts.runCounters?.add(workflow, event);
     };
     const { clock, logClock, log } = parts;
-    const followed = new LogTime(clock);
+    const followed = former === undefined ? new LogTime(clock) : former.#followed;
     this.#followed = followed;
     this.#followedLine = {
       now: () => followed.now(),
@@ -249,6 +260,7 @@ export class Partition implements ProposalTarget {
       idRoom: parts.idRoom,
       reserve: parts.reserve,
       isAbsent: this.isAbsent,
+      hasState: this.hasState,
       isDamaged: parts.isDamaged === true,
       serves: () => this.serves,
       targetLevel: () => this.#targetLevel,
@@ -257,7 +269,7 @@ export class Partition implements ProposalTarget {
       hasReadBacklog: () => !this.#held.isEmpty && parts.values?.isBacklogged === true,
     });
     this.waiters = before?.waiters ?? parts.waiters ?? new Waiters(clock, this, this.#stack);
-    if (this.isAbsent) this.waiters.attachTo(this, this.#stack);
+    if (!this.hasState) this.waiters.attachTo(this, this.#stack);
     const onDispute = (own: NotedDigest, text: string): void => {
       parts.logger.error({ partition: parts.id }, `replicas have diverged: ${text}`);
       this.propose(digestReport(own));
@@ -284,20 +296,32 @@ export class Partition implements ProposalTarget {
       values,
       unapplied: () => this.#stalled.ended,
     });
-    logClock.watch(this.#onTimeChange);
+    if (former === undefined) logClock.watch(this.#onTimeChange);
     log.onChange(() => {
       this.#changed = true;
       this.wake();
     });
   }
 
-  /** Throws TrubaError NOTLEADER without a replica: an empty state would report "not found". */
+  /**
+   * Returns the object that takes this frozen one's place until the successor has loaded. It stays
+   * frozen, serves nothing, and reports the same position and memory.
+   */
+  standIn(): Partition {
+    const standIn = new Partition({ ...this.#parts, values: undefined, standsIn: true }, this);
+    Object.assign(standIn.#moment, this.#moment);
+    standIn.state.heap.bytes += this.state.usedBytes - standIn.state.usedBytes;
+    standIn.checkpointer.stop();
+    return standIn;
+  }
+
+  /** Throws TrubaError NOTLEADER or LOADING without a state: an empty one would say "not found". */
   get stack(): MachineStack {
-    if (this.isAbsent) throw errorOf(this.#admission.noReplica());
+    if (!this.hasState) throw errorOf(this.#admission.noState());
     return this.#stack;
   }
 
-  /** Collects the values of a query. Unlike {@link stack}, it also exists without a replica. */
+  /** Collects the values of a query. Unlike {@link stack}, it also exists without a state. */
   get answers(): AnswerValues {
     return this.#stack.answers;
   }
@@ -357,7 +381,7 @@ export class Partition implements ProposalTarget {
 
   /** The feature level that this replica has applied. */
   get level(): number {
-    return this.#stack.level.current;
+    return this.#formerLevel ?? this.#stack.level.current;
   }
 
   /** The writers that have begun and not ended. */
@@ -384,7 +408,7 @@ export class Partition implements ProposalTarget {
    * Whether this replica accepts operations, or at least serves reads while writes are rejected.
    */
   get serves(): boolean {
-    if (this.#hasBegun) return this.level >= minLevel;
+    if (this.#hasBegun) return this.hasState && this.level >= minLevel;
     return (
       this.#leadership !== undefined && !this.#admission.admitsOwn && this.#newKinds === undefined
     );

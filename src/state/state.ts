@@ -103,6 +103,12 @@ export class State {
     return bytes;
   }
 
+  /** The memory that counts against the limit: rows, their indexes, and those of the machines. */
+  get usedBytes(): number {
+    const untouchedBytes = this.slab.memoryBytes - this.slab.touchedBytes;
+    return this.memoryBytes - untouchedBytes + this.heap.bytes;
+  }
+
   /** The number of rows that changed since the last checkpoint. */
   get changedRows(): number {
     let rows = 0;

@@ -35,6 +35,8 @@ export class Machine {
   files: SimulatedFileSystem;
   clock: ProcessClock;
   syncMs = 0;
+  /** How long it takes to read a block of a checkpoint. */
+  checkpointReadMs = 0;
   logger = silentLogger;
   /** The hosts that this machine dialed, and when. */
   readonly dialed: { host: string; atMs: number }[] = [];
@@ -53,7 +55,10 @@ export class Machine {
     this.files = new SimulatedFileSystem({
       clock: world.time,
       directories: ["/srv"],
-      latencyMs: ({ kind }) => (kind === "sync" ? this.syncMs : 0),
+      latencyMs: ({ kind, path }) => {
+        if (kind === "read" && /\d\/\d+\.run$/.test(path)) return this.checkpointReadMs;
+        return kind === "sync" ? this.syncMs : 0;
+      },
     });
   }
 

@@ -7,7 +7,6 @@ import { setImmediate } from "node:timers/promises";
 import { getHeapSpaceStatistics } from "node:v8";
 import { must } from "../../src/base/assert.ts";
 import { NodeFileSystem } from "../../src/base/files/node-file-system.ts";
-import { bytesOf } from "../../src/cluster/partition-totals.ts";
 import { keepAlive, openNode, stopNode } from "../support/node-builder.ts";
 import { TemporaryDirectory } from "../support/resources.ts";
 import { Draws } from "../state/draws.ts";
@@ -55,7 +54,7 @@ async function samplesOf(kind: ItemKind): Promise<Sample[]> {
     replica.writer.arenas.clear();
     // The runtime reports whole chunks, also their pages that nothing has written to.
     const { memoryBytes, touchedBytes } = replica.state.slab;
-    const counted = bytesOf(replica) + memoryBytes - touchedBytes;
+    const counted = replica.state.usedBytes + memoryBytes - touchedBytes;
     return { count: ids.length, counted, measured: await heldBytes() };
   };
   // The writer's first buffer is smaller than all later ones.

@@ -5,7 +5,7 @@ import { withLimits } from "../../simulator/cluster/small-limits.ts";
 import { must } from "../../src/base/assert.ts";
 import { limits } from "../../src/base/limits.ts";
 import { detached } from "../../src/machines/owner.ts";
-import { budgetOf, fillRatio, hostedCapacity, withResident } from "../../src/node/memory-budget.ts";
+import { budgetOf, hostedCapacity, withResident } from "../../src/node/memory-budget.ts";
 import type { AnyRequest } from "../../src/protocol/verbs/requests.ts";
 import { readinessError } from "../../src/node/readiness.ts";
 import { Machines } from "../cluster/machines.ts";
@@ -53,9 +53,6 @@ suite("the memory budget", () => {
     assert.equal(Math.round(given.dataBytes / mib), 218);
     assert.equal(machine.dataBytes, 9_000 * mib - limits.memoryProcessBytes);
     assert.ok(budgetOf({ machineBytes: 128 * mib, ownProcess }).dataBytes > 0);
-    const ratio = (budget: typeof given) =>
-      fillRatio(budget, { dataBytes: budget.dataBytes, transferBytes: budget.dataBytes });
-    assert.deepEqual([ratio(given), ratio(machine)], [1.5, 1]);
   });
 
   test("an embedded database without a limit has the capacity of a server with its container's", () => {
@@ -74,7 +71,7 @@ suite("the memory budget", () => {
   });
 
   test("a process near its resident limit counts as full, unless little of it is data", () => {
-    const budget = { limitBytes: 1_000, dataBytes: 500, reservesTransfer: true };
+    const budget = { limitBytes: 1_000, dataBytes: 500 };
     assert.equal(withResident(0.6, budget, 899), 0.6);
     assert.equal(withResident(0.6, budget, 900), 1);
     assert.equal(withResident(0.3, budget, 2_000), 0.6);
@@ -305,7 +302,8 @@ suite("a cluster with a small member", () => {
     });
     await world.pass(1_000);
     const count = await fill((round) => a.set(`key ${round}`, "x".repeat(50_000)));
-    assert.ok(count * 50_000 < 0.7 * 4 * mib);
+    // The last write is the one that exceeds the capacity.
+    assert.ok((count - 1) * 50_000 < 0.7 * 4 * mib);
     await assert.rejects(a.set("more", "x"), /memory of small is full/);
     await world.pass(12_000);
     assert.ok(a.leads);
@@ -337,7 +335,7 @@ suite("a cluster with a small member", () => {
     const cluster = { rebalanceAfterMs: 0 };
     const options = { values, walSegmentBytes: 1_048_576, replicationFactor: 1, cluster };
     const a = await world.machine("a").start({ ...options, placement: "spread" });
-    for (let round = 0; round < 40; round++)
+    for (let round = 0; round < 50; round++)
       for (const tag of ["{a}", "{b}"]) await a.set(`${tag}${round}`, "x".repeat(50_000));
     const small = await world.join("b", { ...options, memory: { ...memory, maxBytes: 4 * mib } });
     await world.pass(2_000);

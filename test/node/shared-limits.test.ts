@@ -7,7 +7,7 @@ import { limits } from "../../src/base/limits.ts";
 import { detached } from "../../src/machines/owner.ts";
 import type { MachineStack } from "../../src/machines/stack.ts";
 import type { RequestOf, Verb } from "../../src/protocol/verbs/requests.ts";
-import { Machines } from "../cluster/machines.ts";
+import { Machines, emptyCluster } from "../cluster/machines.ts";
 import { upTo } from "../support/numbered.ts";
 import { byRound } from "../support/round.ts";
 import { RequestsWorld, codeOf } from "./requests/requests-world.ts";
@@ -92,6 +92,21 @@ suite("the limits of one partition", () => {
         assert.equal((await world.call("queue.count", { queue })).waiting, 0);
       }
       await push(0);
+    }
+    assert.ok(must(counts[1]) >= 0.99 * must(counts[0]), counts.join());
+  });
+
+  test("a cluster with one partition holds as many records as with four", async () => {
+    const counts = [];
+    for (const partitions of [4, 1]) {
+      const memory = { maxBytes: 4 * mib, machineBytes: 2 ** 40 };
+      const cluster = await emptyCluster({ partitions, memory, walSegmentBytes: mib });
+      const { requests } = (await cluster.leader()).node;
+      const value = Buffer.alloc(400);
+      const write = (number: number) =>
+        requests.call("record.set", { key: `k${number}`, value }, { owner: detached });
+      counts.push(await cluster.time.drive(countUntil("MEMORYFULL", write)));
+      await cluster.stop();
     }
     assert.ok(must(counts[1]) >= 0.99 * must(counts[0]), counts.join());
   });

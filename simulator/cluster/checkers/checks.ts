@@ -6,7 +6,6 @@
 import { must } from "../../../src/base/assert.ts";
 import type { RaftGroup } from "../../../src/log/raft/raft-group.ts";
 import type { Node } from "../../../src/node/node.ts";
-import { AbsentLog } from "../../../src/partition/absent-log.ts";
 import { RaftInvariants } from "../../raft/invariants.ts";
 import { roles } from "../../../src/raft/vocabulary.ts";
 import type { Configuration, ReplicaId, RaftRole, Term } from "../../../src/raft/vocabulary.ts";
@@ -161,10 +160,10 @@ export class Checks {
 
   #compareState(host: Host, node: Node, partition: number, seen: RoleSeen): void {
     const copy = must(node.partitions[partition]);
-    const { position, number, state, checkpointer, log } = copy;
+    const { position, number, state, checkpointer } = copy;
     if (position === seen.position) return;
     // Its state is being replaced by a checkpoint of another replica.
-    if (log instanceof AbsentLog) return;
+    if (!copy.hasState) return;
     seen.position = position;
     this.times.note(
       partition,

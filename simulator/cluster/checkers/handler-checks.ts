@@ -40,9 +40,9 @@ export class HandlerChecks {
     };
     const records = posted.records.map(({ text }) => text).join();
     if (records !== recordsAt(job, step).join()) refuse(`is posted with the records ${records}`);
-    const { sessions } = partition.stack;
-    const active = sessions.read("session.list", { state: "active" }).sessions;
-    if (active.some((one) => one.session === session && one.epoch === epoch)) {
+    const sessions = partition.hasState ? partition.stack.sessions : undefined;
+    const active = sessions?.read("session.list", { state: "active" }).sessions ?? [];
+    if (sessions && active.some((one) => one.session === session && one.epoch === epoch)) {
       const { answer, reads } = partition.answers.collect(() =>
         sessions.read("session.get", { session }),
       );

@@ -205,7 +205,7 @@ class Exchange {
       return;
     }
     const partition = must(node.partitions[request.partition]);
-    if (partition.isAbsent) {
+    if (!partition.hasState) {
       this.#respond(attempt, noReplica);
       return;
     }
@@ -272,7 +272,7 @@ class Exchange {
         if (surroundings.lives.of(attempt.host) !== attempt.life || node === undefined) return;
         // The partition object may have been replaced in the meantime.
         const now = must(node.partitions[request.partition]);
-        if (now.isAbsent) {
+        if (!now.hasState) {
           this.#respond(attempt, noReplica);
           return;
         }

@@ -175,7 +175,7 @@ class WatchedChannel extends LocalChannel {
 export function isDrained({ node }: Pick<Host, "node">): boolean {
   return (
     node?.partitions.every((partition) => {
-      if (partition.isAbsent) return false;
+      if (!partition.hasState) return false;
       const { serves, stack } = partition;
       const { active, stored } = stack.sessions.totals;
       const { waiting, delayed, leased } = stack.queues.totals;

@@ -5,7 +5,7 @@ import type { PartitionPlace, ReplicaPlace } from "../cluster-view.ts";
 import type { Directory } from "../directory.ts";
 import type { Health } from "../health/health.ts";
 import type { OwnReports } from "../own-reports.ts";
-import { bytesOf, totalsOf } from "../partition-totals.ts";
+import { totalsOf } from "../partition-totals.ts";
 import { targetReplicaCount } from "../roster/roster.ts";
 import type { LocalReplicas } from "../local-replicas.ts";
 import type { Statuses } from "../statuses.ts";
@@ -25,7 +25,7 @@ export function placeOf(parts: PlaceParts, partition: number): PartitionPlace {
   const { node, local, directory } = parts;
   const localPartition = must(node.partitions[partition]);
   const report = directory.bestReport(partition);
-  const isCurrent = !localPartition.isAbsent && (!directory.forwards || localPartition.serves);
+  const isCurrent = localPartition.hasState && (!directory.forwards || localPartition.serves);
   return {
     partition,
     term: Math.max(local.raftGroup(partition)?.raft.term ?? 0, report?.term ?? 0),
@@ -40,7 +40,7 @@ export function replicasOf(parts: PlaceParts, partition: number): ReplicaPlace[]
   const { local, statuses, directory, reports, health } = parts;
   const { forwards } = directory;
   const localPartition = must(parts.node.partitions[partition]);
-  const ownBytes = localPartition.isAbsent ? 0 : bytesOf(localPartition);
+  const ownBytes = localPartition.isAbsent ? 0 : localPartition.state.usedBytes;
   const leader = directory.leaderOf(partition);
   const voters = directory.votersOf(partition);
   const learners = forwards ? reports.best(partition)?.lead?.learners : undefined;

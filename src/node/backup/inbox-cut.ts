@@ -28,7 +28,7 @@ export class InboxCut {
   readonly #node: InboxSource;
   readonly #spool: InboxSpool;
   readonly #pages: { readonly page: SpooledPage; readonly numbers: Float64Array }[] = [];
-  #watches: readonly Watch[] = [];
+  readonly #watches: Watch[] = [];
   /** The numbers of the rows that the watchers saw accepted before the cuts, in ascending order. */
   #accepted = new Float64Array();
 
@@ -43,7 +43,7 @@ export class InboxCut {
     if (node.inbox === undefined) return;
     // Wait for any reconnection to finish, which would otherwise be mistaken for a failover.
     await Promise.all(node.partitions.map((partition) => partition.barrier()));
-    this.#watches = node.partitions.map((partition) => new Watch(partition));
+    for (const partition of node.partitions) this.#watches.push(new Watch(partition));
     // Stop at the first page's `last`: later rows are newer than the backup and may keep arriving.
     for (let after = -Infinity, last = Infinity; after < last;) {
       mustRun();

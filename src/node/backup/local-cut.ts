@@ -45,7 +45,7 @@ export async function cutReplicas(
     if (checkpointer.position > 0) await checkpointer.check().catch(failed(id));
   }
   for (const id of remaining()) {
-    if (replica(id).isAbsent || replica(id).position < must(barriers.get(id)))
+    if (!replica(id).hasState || replica(id).position < must(barriers.get(id)))
       cuts.set(id, new TrubaError("STOPPED", `the replica of partition ${id} is being replaced`));
   }
   const replicas = remaining().map(replica);

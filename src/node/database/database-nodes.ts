@@ -11,7 +11,7 @@ import type {
   LevelChange,
   PartitionPlace,
 } from "../../cluster/cluster-view.ts";
-import { bytesOf, totalsOf } from "../../cluster/partition-totals.ts";
+import { totalsOf } from "../../cluster/partition-totals.ts";
 import { checkUpgrade } from "../../cluster/roster/upgrade-check.ts";
 import type { LogDatabase, NodeRow } from "../../log/database/log-database.ts";
 import type { Partition } from "../../partition/partition.ts";
@@ -200,9 +200,10 @@ export class DatabaseNodes implements ClusterView, NodeWatch {
     return this.#parts.partitions().map((local) => {
       const { id: partition, position, log } = local;
       const role = local.ledTerm > 0 ? "leader" : "learner";
-      const held = { position, bytes: bytesOf(local), move: undefined, percent: undefined };
+      const held = { position, bytes: local.state.usedBytes, move: undefined, percent: undefined };
       const replicas = [{ ...self, ...held, role }] as const;
-      return { partition, term: log.status().term, wanted: 1, replicas, totals: totalsOf(local) };
+      const totals = local.hasState ? totalsOf(local) : undefined;
+      return { partition, term: log.status().term, wanted: 1, replicas, totals };
     });
   }
 

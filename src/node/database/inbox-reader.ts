@@ -188,7 +188,7 @@ export class InboxReader {
       this.#retries.probe(refused);
       for (const claim of claimed) this.#adopt(claim);
       // Also settle rejections whose rows an operator has deleted.
-      for (const { id: log, stack } of this.#parts.partitions())
+      for (const { id: log, stack } of this.#parts.partitions().filter((each) => each.hasState))
         for (const position of stack.inbox.positions()) this.#adopt({ log, position, numbers: [] });
     }
     if (first > 0 || this.#claimed.length > 0 || this.#retries.isDue) this.#scheduleExchange(0);

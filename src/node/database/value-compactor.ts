@@ -66,7 +66,8 @@ export class ValueCompactor {
   /** Called every second while the node is caught up. */
   tick(partition: Partition): void {
     if (this.#checkpoints.length > 0) this.#begin(() => this.#work());
-    else if (this.#ticks++ % checkEveryTicks === 0) this.#begin(() => this.#check(partition));
+    else if (partition.hasState && this.#ticks++ % checkEveryTicks === 0)
+      this.#begin(() => this.#check(partition));
   }
 
   /** Drops the offered checkpoints. */

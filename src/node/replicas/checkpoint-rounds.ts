@@ -92,8 +92,8 @@ export class CheckpointRounds {
     const { partitions, raftGroups } = this.#replicas;
     // Only the partitions that use this log count.
     let [bytes, entriesCount] = [0, 0];
-    for (const { id, position, checkpointer } of partitions) {
-      if (raftGroups[id] === undefined) continue;
+    for (const { id, position, checkpointer, hasState } of partitions) {
+      if (raftGroups[id] === undefined || !hasState) continue;
       bytes += checkpointer.eventBytes;
       entriesCount += position - checkpointer.position;
     }

@@ -98,7 +98,6 @@ export class Replicas {
    * Partitions whose kinds must not be set again, since that would reopen kinds closed meanwhile.
    */
   readonly #withoutKinds = new Set<number>();
-  #loading = Promise.resolve();
   /** A damaged log may have document changes that no peer has, and that a repair would bring back. */
   #awaitsDocuments: boolean;
 
@@ -151,7 +150,7 @@ export class Replicas {
 
   /** See `ReplicaChanges.exportCheckpoint`. */
   async exportCheckpoint(id: number, minPosition: number): Promise<ExportedPartition> {
-    const { checkpointer } = must(this.partitions[id]);
+    const { checkpointer } = this.#at(id);
     const log = this.#logs[id];
     if (log === undefined)
       throw new TrubaError("NOTLEADER", `this node has no replica of partition ${id}`);
@@ -220,13 +219,10 @@ export class Replicas {
   restart(id: number, received: ReceivedCheckpoint | undefined): Promise<void> {
     return this.#change(id, async () => {
       const { disk } = this.#parts;
-      const before = must(this.partitions[id]);
-      before.end("abandon");
-      await before.checkpointer.settled();
+      this.#at(id).end("abandon");
+      await this.#at(id).checkpointer.settled();
       await (received === undefined ? disk.drop(id) : disk.store(id).adopt(received));
-      const partition = this.#make(id, before);
-      await this.#oneAtATime(() => partition.load());
-      this.#put(partition);
+      await this.#reload(id);
     });
   }
 
@@ -243,35 +239,39 @@ export class Replicas {
     return change;
   }
 
-  /**
-   * Serializes loads: the old state stays in memory meanwhile, and the budget allows for only one.
-   */
-  #oneAtATime(load: () => Promise<void>): Promise<void> {
-    this.#loading = this.#loading.then(load, load);
-    return this.#loading;
-  }
-
   async #install(id: number, received: ReceivedCheckpoint, message: Message): Promise<boolean> {
     const { disk } = this.#parts;
     const log = must(this.#logs[id]);
-    const before = must(this.partitions[id]);
     // The received checkpoint may be newer than the one that the message announced.
     const { position, token } = readManifestState(received.state, id);
     const point = { position, token: Buffer.from(token, "hex") };
     // A checkpoint of the old state must not be written over the new one.
-    before.checkpointer.stop();
-    await before.checkpointer.settled();
+    this.#at(id).checkpointer.stop();
+    await this.#at(id).checkpointer.settled();
     if (token === "" || !log.installing(message, point)) {
-      before.checkpointer.resume();
+      this.#at(id).checkpointer.resume();
       return false;
     }
-    before.end("freeze");
+    this.#at(id).end("freeze");
     await disk.store(id).adopt(received);
-    const partition = this.#make(id, before);
-    await this.#oneAtATime(() => partition.load());
-    this.#put(partition);
-    partition.releaseReads();
+    await this.#reload(id);
+    this.#at(id).releaseReads();
     return true;
+  }
+
+  /**
+   * Replaces a frozen partition with one that has loaded the checkpoint. No variable of a caller may
+   * keep the frozen one meanwhile: the new state needs its memory.
+   */
+  async #reload(id: number): Promise<void> {
+    this.#put(this.#at(id).standIn());
+    const partition = this.#make(id, this.#at(id));
+    await partition.load();
+    this.#put(partition);
+  }
+
+  #at(id: number): Partition {
+    return must(this.partitions[id]);
   }
 
   async #add(id: number, plan: ReplicaPlan, checkpoint?: ReceivedCheckpoint): Promise<void> {
@@ -293,7 +293,7 @@ export class Replicas {
 
   async #remove(id: number, files: Removal): Promise<void> {
     const { plans, logs, wal, disk, shared } = this.#parts;
-    const before = must(this.partitions[id]);
+    const before = this.#at(id);
     const damaged = disk.damaged.get(id);
     const { replica } = must(damaged ?? this.raftGroups[id]);
     // After a crash, the files of an earlier replica would be taken for this one's.
@@ -354,7 +354,7 @@ export class Replicas {
   }
 
   #put(partition: Partition): void {
-    partition.setRefusal(must(this.partitions[partition.id]).admission.refusal);
+    partition.setRefusal(this.#at(partition.id).admission.refusal);
     this.partitions[partition.id] = partition;
   }
 

@@ -167,7 +167,7 @@ export class Owners {
   cutOff(partition: number, isDone: boolean): void {
     const { local, mayForward } = must(this.#routes[partition]);
     // A spread node stays ready, so its idle workers must be disconnected here as well.
-    const stack = !mayForward && local?.isAbsent === false ? local.stack : undefined;
+    const stack = !mayForward && local?.hasState === true ? local.stack : undefined;
     for (const [connection, listener] of this.#listeners) {
       if (this.#held.get(connection)?.has(partition) !== true) continue;
       const owner = { ...this.#self, connection };

@@ -87,7 +87,7 @@ function pipelineMetrics(node: Node): readonly Metric[] {
     metric(
       "truba_operations_applied_total",
       "Operations applied by this node's replicas, including those before the last restart.",
-      () => sum(node.replicas.map(({ number }) => number)),
+      () => sum(node.partitions.map(({ number }) => number)),
     ),
     metric(
       "truba_batch_operations",

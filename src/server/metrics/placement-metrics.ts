@@ -11,7 +11,11 @@ export function placementMetrics(node: Node): readonly Metric[] {
       return own ? [{ labels: { partition }, value: Number(own.move !== undefined) }] : [];
     });
   return [
-    metric("truba_replicas", "Partitions with a replica on this node.", () => node.replicas.length),
+    metric(
+      "truba_replicas",
+      "Partitions with a replica on this node.",
+      () => node.partitions.filter(({ isAbsent }) => !isAbsent).length,
+    ),
     metric(
       "truba_leaders",
       "Partitions that this node leads.",

@@ -86,8 +86,8 @@ function firstQueues(all: readonly QueueStats[]): readonly QueueStats[] {
 
 /** Total entries applied by a member's replicas, reported as Redis' replication offset. */
 export function appliedEntries(node: Node, member?: KnownNode): number {
-  if (member === undefined || member.isSelf) return summedPositions(node.replicas);
-  if (!mayLackReplicas(node)) return summedPositions(node.replicas) - member.lag;
+  if (member === undefined || member.isSelf) return summedPositions(node.partitions);
+  if (!mayLackReplicas(node)) return summedPositions(node.partitions) - member.lag;
   const all = node.cluster.places().flatMap(({ replicas }) => replicas);
   return summedPositions(all.filter((replica) => replica.node === member.node));
 }

@@ -5,7 +5,6 @@ import { withLimits } from "../../../simulator/cluster/small-limits.ts";
 import { must } from "../../../src/base/assert.ts";
 import { maxLevel } from "../../../src/base/feature-level.ts";
 import { limits } from "../../../src/base/limits.ts";
-import { bytesOf } from "../../../src/cluster/partition-totals.ts";
 import { levelOperation } from "../../../src/machines/members/level.ts";
 import { detached } from "../../../src/machines/owner.ts";
 import { bundleReferences } from "../../../src/machines/queues/rows/bundle-row.ts";
@@ -50,7 +49,7 @@ const pushWith = (options: object) => (world: QueueWorld) =>
 suite("bundles of waiting tasks", () => {
   test("a long queue needs under 30 bytes for each further task, and a short one has no bundle", () => {
     const world = worldOf(new Slab());
-    const memoryBytes = () => bytesOf(world.replica);
+    const memoryBytes = () => world.replica.state.usedBytes;
     pushPlain(world, limits.bundleAfterTasks);
     world.push({ queue, payload, priority: 1 });
     assert.equal(rowsOf(world).bundles, 0);
@@ -78,11 +77,11 @@ suite("bundles of waiting tasks", () => {
       const world = worldOf(new Slab());
       const payloads = Array.from({ length: 5_000 }, () => Buffer.from(payload));
       world.do("queue.pushmany", { queue, payloads, ...options });
-      const before = bytesOf(world.replica);
+      const before = world.replica.state.usedBytes;
       for (let bulk = 0; bulk < 4; bulk++)
         world.do("queue.pushmany", { queue, payloads, ...options });
       assert.equal(world.stats(queue).waiting, 25_000);
-      const bytes = (bytesOf(world.replica) - before) / 20_000;
+      const bytes = (world.replica.state.usedBytes - before) / 20_000;
       assert.ok(bytes < maxBytes, `${bytes} bytes`);
     });
 

@@ -3,7 +3,6 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";
 import { limits } from "../../../src/base/limits.ts";
-import { bytesOf } from "../../../src/cluster/partition-totals.ts";
 import { type Operation, OperationWriter } from "../../../src/machines/operation.ts";
 import { thresholdOperation } from "../../../src/machines/threshold.ts";
 import { eachValueHolder } from "../../../src/machines/value-holders.ts";
@@ -177,7 +176,7 @@ suite("a finished run on disk", () => {
         offloadAll(replica);
       }
       await replica.state.thaw(replica.state.freeze(), true, new RestlessClock(1));
-      return bytesOf(replica);
+      return replica.state.usedBytes;
     };
     const bytes = ((await memoryWith(1e9, large)) - (await memoryWith(0, large))) / count;
     assert.ok(bytes > 0 && bytes <= 200, `${bytes} bytes`);

@@ -4,15 +4,19 @@ import { test } from "node:test";
 import { HostClock } from "../../../simulator/cluster/host-clock.ts";
 import { withLimits } from "../../../simulator/cluster/small-limits.ts";
 import { SimulatedClock } from "../../../simulator/simulated-clock.ts";
+import { SimulatedFileSystem } from "../../../simulator/simulated-file-system.ts";
 import { SimulatedDatabase } from "../../../simulator/database/simulated-database.ts";
 import { DatabaseConnection } from "../../../simulator/database/database-connection.ts";
+import { must } from "../../../src/base/assert.ts";
 import { delay } from "../../../src/base/time/clock.ts";
 import { maxLevel } from "../../../src/base/feature-level.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
+import type { FileSystem } from "../../../src/base/files/file-system.ts";
 import { MemoryFileSystem } from "../../../src/base/files/memory-file-system.ts";
 import { SeededRandom } from "../../../src/base/seeded-random.ts";
 import { Truba } from "../../../src/client/truba.ts";
 import { LocalChannel } from "../../../src/node/local-channel.ts";
+import { isFreed } from "../../support/garbage.ts";
 import { openNode, stopNode } from "../../support/node-builder.ts";
 
 const taskBytes = 10_000;
@@ -36,7 +40,7 @@ class World {
     return [...files.keys()].filter((key) => !checkpoint?.files.some((file) => file.key === key));
   }
 
-  async start(files = new MemoryFileSystem(), finishMaxMs?: number) {
+  async start(files: FileSystem = new MemoryFileSystem(), finishMaxMs?: number) {
     const { time, database } = this;
     const clock = new HostClock(time, { wallOffsetMs: 0, onTask() {} });
     const random = new SeededRandom(this.#random.u32());
@@ -256,3 +260,34 @@ scenario("many events of runs start one checkpoint, although the log is short", 
   assert.deepEqual(hasAdvanced, [false, true, false]);
   await close();
 });
+
+scenario(
+  "a node that has fallen behind frees its state before it loads the stored one",
+  async (world) => {
+    const first = await world.stored(11);
+    let readMs = 0;
+    const latencyMs = ({ kind, path }: { kind: string; path: string }): number =>
+      kind === "read" && /\d\/\d+\.run$/.test(path) ? readMs : 0;
+    const behind = await world.start(new SimulatedFileSystem({ clock: world.time, latencyMs }));
+    const partition = () => must(behind.node.partitions[0]);
+    const state = new WeakRef(partition().state);
+    const { position } = partition();
+    behind.connection.isCut = true;
+    while (world.database.tables(0).first <= position + 1) {
+      await first.push(11);
+      await delay(world.time, 30_000);
+    }
+    readMs = 12_000;
+    behind.connection.isCut = false;
+    await world.until(() => !partition().hasState);
+    const [counted, pushed] = [behind.count(), behind.push(1)];
+    readMs = 0;
+    await delay(world.time, 11_000);
+    assert.deepEqual([partition().hasState, await isFreed(state)], [false, true]);
+    assert.equal(behind.node.cluster.places()[0]?.totals, undefined);
+    await pushed;
+    assert.ok((await counted) >= 22);
+    assert.equal(await behind.count(), await first.count());
+    assert.equal(behind.node.failure, undefined);
+  },
+);

@@ -1,10 +1,8 @@
 /** Memory use of queued replies. Their order is tested at the protocol level. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { setImmediate as turn } from "node:timers/promises";
-import { setFlagsFromString } from "node:v8";
-import { runInNewContext } from "node:vm";
 import { ReplyQueue } from "../../../src/server/resp/reply-queue.ts";
+import { isFreed } from "../../support/garbage.ts";
 
 function settled(queue: ReplyQueue, tag: number): WeakRef<object> {
   const outcome = { kind: "done" } as const;
@@ -21,9 +19,6 @@ suite("the reply queue", () => {
     const first = queue.expect(() => {});
     queue.expect(() => {});
     const answer = settled(queue, first);
-    await turn();
-    setFlagsFromString("--expose-gc");
-    (runInNewContext("gc") as () => void)();
-    assert.deepEqual([answer.deref(), queue.length], [undefined, 1]);
+    assert.deepEqual([await isFreed(answer), queue.length], [true, 1]);
   });
 });

@@ -69,7 +69,10 @@ function persistence({ node }: ServerContext): readonly InfoLine[] {
   let changed = 0;
   for (const { state } of node.replicas) changed += state.changedRows;
   return [
-    ["loading", 0],
+    [
+      "loading",
+      Number(node.routes.some(({ local }) => local?.hasState === false && !local.isAbsent)),
+    ],
     ["rdb_changes_since_last_save", changed],
     ["rdb_last_save_time", Math.floor(node.checkpoints.completedMs / 1_000)],
     ["rdb_last_bgsave_status", node.checkpoints.durable ? "ok" : "err"],
@@ -154,7 +157,7 @@ function truba(context: ServerContext): readonly InfoLine[] {
     ["truba_partitions_led", usage.leaders],
     ["truba_voters", members.filter(({ votes }) => votes).length],
     ["truba_records", totals.records],
-    ...(mayLackReplicas(node) ? placement : []),
+    ...(mayLackReplicas(node) || incomplete ? placement : []),
     ["truba_request_ids", sums.requestIds],
     ["truba_request_ids_bytes", sums.idBytes],
     ["truba_state_memory_bytes", usage.stateBytes],
