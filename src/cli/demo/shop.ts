@@ -5,7 +5,7 @@ import { changeOffer, visit } from "./customers.ts";
 import { cart, emails, order, payout, reminders, reports, returns } from "./definitions.ts";
 import { payGrowers, startPayout } from "./payouts.ts";
 import { Services } from "./services.ts";
-import { workers } from "./workers.ts";
+import { startWorkers } from "./workers.ts";
 
 /** Milliseconds to wait after a job has run `count` times. */
 type Pause = (count: number) => number;
@@ -39,12 +39,12 @@ export async function openShop(
     }
   };
   const shop = { db, services: new Services() };
-  // A worker stops when its queue is deleted, so recreate the queues and restart the workers.
-  for (const start of workers(shop)) void repeat(2_000, () => start().finished());
+  for (const worker of [...startWorkers(shop), payGrowers(shop)])
+    void worker.finished().catch((error: unknown) => signal.aborted || onError(error));
+  // The workers of a deleted queue wait until it is back.
   void repeat(10_000, () => createQueues(db));
   void repeat(betweenVisits, (count) => visit(shop, count));
   void repeat(betweenOffers, () => changeOffer(db));
-  void repeat(2_000, () => payGrowers(shop).finished());
   void repeat(60_000, (count) => startPayout(shop, count));
   void repeat(30_000, () => dropOldFailures(db));
   return () => {

@@ -6,37 +6,32 @@ import type { Services, Shop } from "./services.ts";
 /** The failures are meant to be seen in the console, not in the terminal. */
 const quiet = { concurrency: 16, backoff: { first: 200, max: 5_000 }, onError: () => {} };
 
-/** Returns functions that each start one worker. */
-export function workers({ db, services }: Shop): (() => Pick<Worker<never>, "finished">)[] {
+export function startWorkers({ db, services }: Shop): Pick<Worker<never>, "finished">[] {
   return [
-    () => fulfilOrders(db, services),
-    () =>
-      db
-        .queue(emails)
-        .work({ ...quiet, name: "mailer" }, ({ value }, task) =>
-          services.call(value.subject, 200, task),
-        ),
-    () =>
-      db
-        .queue(reminders)
-        .work({ ...quiet, name: "reminder" }, ({ value }) =>
-          db.queue(emails).push(value, { name: "review-request", expiry: "10m" }),
-        ),
-    () =>
-      db.queue(reports).work({ ...quiet, name: "reporter", concurrency: 2 }, async (task) => {
-        for (let percent = 0; percent < 100; percent += 5) {
-          await task.progress({ percent });
-          await services.call(task.value.title, 1_200, task);
-        }
-        return { url: `https://example.com/reports/${task.task}.pdf` };
-      }),
-    () =>
-      db.sessions(cart).handle(quiet, async (session) => {
-        const last = session.records.at(-1);
-        if (last === undefined || last === "reminded") return { delete: true };
-        await services.call(`remind ${last.customer}`, 200, session);
-        return { append: "reminded", sleep: "1m" };
-      }),
+    fulfilOrders(db, services),
+    db
+      .queue(emails)
+      .work({ ...quiet, name: "mailer" }, ({ value }, task) =>
+        services.call(value.subject, 200, task),
+      ),
+    db
+      .queue(reminders)
+      .work({ ...quiet, name: "reminder" }, ({ value }) =>
+        db.queue(emails).push(value, { name: "review-request", expiry: "10m" }),
+      ),
+    db.queue(reports).work({ ...quiet, name: "reporter", concurrency: 2 }, async (task) => {
+      for (let percent = 0; percent < 100; percent += 5) {
+        await task.progress({ percent });
+        await services.call(task.value.title, 1_200, task);
+      }
+      return { url: `https://example.com/reports/${task.task}.pdf` };
+    }),
+    db.sessions(cart).handle(quiet, async (session) => {
+      const last = session.records.at(-1);
+      if (last === undefined || last === "reminded") return { delete: true };
+      await services.call(`remind ${last.customer}`, 200, session);
+      return { append: "reminded", sleep: "1m" };
+    }),
   ];
 }
 

@@ -71,17 +71,18 @@ suite("truba dev", { skip: notBuilt || noTerminal }, () => {
       await payouts.retry(payout);
       assert.equal(await payouts.result(payout, patience), "paid 40 growers");
 
-      await db.queue("reminders").delete();
+      const reminders = db.queue("reminders");
+      await reminders.delete();
       assert.equal(await orders.result(id, patience), "shipped");
+      // The shop creates the queue again, and its worker goes on.
+      await eventually(() => reminders.count().then(Boolean, () => false));
+      await reminders.push({ to: "ann@example.com", subject: "Hello" });
+      await eventually(async () => (await reminders.count()).waiting === 0);
     }
-    // The shop is another process, so it hears of the deletion in its own time.
-    await eventually(
-      () => terminal.output.includes('"reminders"'),
-      () => terminal.output,
-    );
     terminal.type("\u0003");
     assert.equal(await terminal.ended(), 0, terminal.output);
-    assert.match(terminal.output, /Ctrl-C\.\s+shop \| .*"reminders".*\s+\^C$/);
+    // A customer may have pushed while the queue was gone.
+    assert.match(terminal.output, /Ctrl-C\.\s+(shop \| .*"reminders".*\s+)*\^C$/);
     const pid = Number(/^node-1 .* (\d+)$/m.exec(terminal.screen.text)?.[1]);
     assert.throws(() => process.kill(pid, 0), { code: "ESRCH" });
   });
