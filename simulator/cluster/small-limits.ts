@@ -1,6 +1,6 @@
 /**
  * Limits small enough for a run to reach: windows fill, outcomes are forgotten, entries are
- * evicted, runs are merged and work is sliced. Some runs use a random subset. Each value still lets
+ * evicted, files are split and merged, and work is sliced. Some runs use a random subset. Each value still lets
  * the cluster serve all its clients.
  */
 import { chance } from "../../src/base/random.ts";

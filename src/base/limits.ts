@@ -1094,7 +1094,10 @@ export const limits = {
   mergeFilesMaxCount: 64,
   /** Maximum size of a partition's checkpoint manifest. */
   manifestMaxBytes: 1_048_576,
-  /** A partition's checkpoint files are merged once they exceed twice its live data plus this. */
+  /**
+   * A partition's checkpoint files are merged once they exceed twice its live data plus this. A file
+   * may always grow to this size.
+   */
   mergeMinBytes: 1_048_576,
 
   // Memory

@@ -17,7 +17,12 @@ export function totalsOf({ stack, number: operations }: Partition): PartitionTot
   return { operations, records, expiringRecords, queues, tasks, sessions };
 }
 
-/** The disk space that a copy of a replica needs. Its rows must fit twice, for a merge. */
+/** The disk space that a copy of a replica needs, with room for a merge. */
 export function diskBytesOf(partition: Partition): number {
-  return partition.hasState ? 2 * partition.state.liveBytes + partition.stack.values.liveBytes : 0;
+  if (!partition.hasState) return 0;
+  const { state, checkpointer, stack } = partition;
+  const { checkpointBytes, pendingBytes, mergeBytes } = checkpointer;
+  // Files with more than twice the live rows are about to be merged.
+  const rowBytes = Math.min(2 * state.liveBytes, checkpointBytes + pendingBytes + mergeBytes);
+  return rowBytes + stack.values.liveBytes;
 }

@@ -91,7 +91,7 @@ const begunResidentRatio = 0.97;
 const begunRowsRatio = 1.08;
 /** Failures may take this many times the memory that is free, so a backlog always has room. */
 const failuresPerFreeByte = 3;
-/** Memory is measured again once the data size has changed by this much, or by 1 % of the budget. */
+/** Memory is measured again once the data size has changed by this much, or by 1 % of any budget. */
 const stepMaxBytes = 262_144;
 
 export class MemoryLimit {
@@ -101,7 +101,7 @@ export class MemoryLimit {
   /** This node's data size as a fraction of its budget. */
   ratio = 0;
   readonly #parts: MemoryLimitParts;
-  readonly #stepBytes: number;
+  #stepBytes: number;
   #isFull = false;
   #fullest: Fill | undefined;
   #admits: Growth = growthRanks.data;
@@ -234,6 +234,7 @@ export class MemoryLimit {
     for (const member of node.cluster.nodes()) {
       const { memory } = member;
       if (member.isSelf || !member.isUp || memory === undefined) continue;
+      this.#stepBytes = Math.min(this.#stepBytes, memory.dataBytes / 100);
       if (!this.#sizesAt.has(memory)) this.#sizesAt.set(memory, before);
       fills.push(this.#fillOf(member, memory));
     }

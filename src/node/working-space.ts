@@ -64,11 +64,11 @@ export class WorkingSpace {
     let checkpointBytes = documentBytes();
     let writtenBytes = values.unfinishedBytes;
     let mergeBytes = 0;
-    for (const { checkpointer, state, isAbsent } of partitions()) {
+    for (const { checkpointer, isAbsent } of partitions()) {
       if (isAbsent) continue;
       checkpointBytes += checkpointer.pendingBytes;
       writtenBytes += checkpointer.unfinishedBytes;
-      mergeBytes = Math.max(mergeBytes, state.liveBytes);
+      mergeBytes = Math.max(mergeBytes, checkpointer.mergeBytes);
     }
     return { checkpointBytes, valueBytes: values.bytesInLog, mergeBytes, writtenBytes };
   }

@@ -95,6 +95,12 @@ export class Checkpointer {
     return this.#frozenBytes + Math.min(changedBytes, liveBytes);
   }
 
+  /** The free space that the largest rewrite needs. The repair of damage writes all rows. */
+  get mergeBytes(): number {
+    const { store, state } = this.#parts;
+    return this.#isDamaged ? state.liveBytes : store.mergeBytes(state.liveBytes);
+  }
+
   /** See `CheckpointStore.unfinishedBytes`. */
   get unfinishedBytes(): number {
     return this.#parts.store.unfinishedBytes;
@@ -274,7 +280,7 @@ export class Checkpointer {
       if (queued !== undefined) await queued;
       await frozen.sort(clock);
       await values?.prepareCheckpoint();
-      const adding = (isFull ? store.addBase(frozen, manifest) : store.addDelta(frozen, manifest))
+      const adding = store[isFull ? "addBase" : "addDelta"](frozen, manifest, state.liveBytes)
         .then(() => values?.checkpointed(manifest.position))
         .finally(() => (this.#adding = undefined));
       this.#adding = adding.catch(() => {});

@@ -128,7 +128,8 @@ export class OfflinePartition {
   async write(log: Pick<ManifestState, "term" | "token" | "installed">): Promise<void> {
     const rows = this.state.freeze();
     await rows.sort(this.#environment.clock);
-    await this.store.addDelta(rows, { ...this.checkpointer.manifestState(), ...log });
+    const manifest = { ...this.checkpointer.manifestState(), ...log };
+    await this.store.addDelta(rows, manifest, this.state.liveBytes);
     this.#values?.frozen();
     this.#values?.checkpointed(this.moment.position);
   }

@@ -21,11 +21,21 @@ import { CurrentManifest } from "./current-manifest.ts";
 import { type DiskShortage, isWorthRewriting } from "./disk-shortage.ts";
 import { sortedJson } from "./manifest.ts";
 import type { Manifest } from "./manifest.ts";
-import { incomingName, sortedFileName } from "./sorted-file-format.ts";
+import {
+  type MergeStep,
+  fileMaxBytesOf,
+  mergeBytesOf,
+  planForSpace,
+  planMerge,
+  stepsOf,
+  totalBytesOf,
+} from "./merge-plan.ts";
+import { fileFrameBytes, incomingName, sortedFileName } from "./sorted-file-format.ts";
 import type { RowSink, RowSource, SortedFile } from "./sorted-file-format.ts";
-import { type SortedFileRow, bounded, mergeSortedFiles, planMerge } from "./sorted-file-merge.ts";
+import { type SortedFileRow, mergeSortedFiles } from "./sorted-file-merge.ts";
 import { SortedFileReader } from "./sorted-file-reader.ts";
-import { encodeRows, SortedFileWriter } from "./sorted-file-writer.ts";
+import { type WrittenFile, encodeRows, SortedFileWriter } from "./sorted-file-writer.ts";
+import { SplitWriter } from "./split-writer.ts";
 import { inspectCheckpointDirectory, makeDirectoryDurably } from "./store-directory.ts";
 import { StrayFiles } from "./stray-files.ts";
 import { TimeSlice } from "./time-slice.ts";
@@ -42,6 +52,12 @@ export interface CheckpointStoreOptions {
   /** The partition's directory. It is created if it does not exist. */
   readonly directory: string;
   readonly partition: number;
+}
+
+interface AddedRows {
+  readonly source: RowSource;
+  readonly liveBytes: number;
+  readonly isBase: boolean;
 }
 
 export class CheckpointStore {
@@ -63,7 +79,7 @@ export class CheckpointStore {
   /** The open receivers, each with its checkpoint once that is complete. */
   readonly #receivers = new Map<CheckpointReceiver, ReceivedCheckpoint | undefined>();
   /** The sorted files that are being written, or were until their step ends. */
-  readonly #writers = new Set<SortedFileWriter>();
+  readonly #writers = new Set<SplitWriter>();
   #closed = false;
 
   private constructor(
@@ -121,7 +137,7 @@ export class CheckpointStore {
 
   /** The total size of the current sorted files. */
   get checkpointBytes(): number {
-    return this.sortedFiles.reduce((bytes, file) => bytes + file.bytes, 0);
+    return totalBytesOf(this.sortedFiles);
   }
 
   /** The size of the new sorted files of the checkpoint or merge in progress. */
@@ -151,31 +167,31 @@ export class CheckpointStore {
   }
 
   /**
-   * Makes rows and their `state` (JSON, copied) durable: writes a sorted file if there are rows,
-   * then replaces the manifest. The first file omits deletions, since there are no older rows to
-   * hide.
+   * Makes rows and their `state` (JSON, copied) durable: writes the rows to sorted files, then
+   * replaces the manifest. The first checkpoint omits deletions, since there are no older rows to
+   * hide. `liveBytes` bounds the size of each file (merge-plan.ts).
    *
    * Throws system errors (ENOSPC, EIO, …). The store is then unchanged, and the next call must
    * include these rows again. After a crash the new state may nevertheless be on disk.
    */
-  addDelta(source: RowSource, state: object): Promise<void> {
-    return this.#begin(source, state, false);
+  addDelta(source: RowSource, state: object, liveBytes = Infinity): Promise<void> {
+    return this.#begin({ source, liveBytes, isBase: false }, state);
   }
 
   /**
    * Like {@link addDelta}, but with all live rows, replacing all sorted files. Not during a merge.
    */
-  addBase(source: RowSource, state: object): Promise<void> {
+  addBase(source: RowSource, state: object, liveBytes = Infinity): Promise<void> {
     assert(this.#merging === undefined, "cannot add a base during a merge");
-    return this.#begin(source, state, true);
+    return this.#begin({ source, liveBytes, isBase: true }, state);
   }
 
-  #begin(source: RowSource, state: object, isBase: boolean): Promise<void> {
+  #begin(rows: AddedRows, state: object): Promise<void> {
     assert(!this.#closed, "the checkpoint store is closed");
     assert(this.#adding === undefined, "a delta is already being written");
     assert(this.#adopting === undefined, "cannot add a delta during an adoption");
     const copied = copyOf(state);
-    this.#adding = this.#add(source, copied, isBase).finally(() => {
+    this.#adding = this.#add(rows, copied).finally(() => {
       this.#adding = undefined;
       this.#writers.clear();
     });
@@ -200,35 +216,47 @@ export class CheckpointStore {
    * counting newer deltas.
    *
    * Does nothing during another merge, a load or an adoption, without disk space, or on `close`.
-   * Throws TrubaError DATADAMAGED or system errors, in which case nothing has changed.
+   * Throws TrubaError DATADAMAGED or system errors, in which case the failed step has no effect.
    */
   maybeMerge(liveBytes: number, shortage?: DiskShortage): Promise<boolean> {
     const busy = this.#merging !== undefined || this.#loading !== undefined;
     if (this.#closed || busy || this.#adopting !== undefined) return Promise.resolve(false);
+    const { sortedFiles } = this;
     const isUrgent = this.canFreeSpace(liveBytes, shortage);
-    const plan = isUrgent
-      ? bounded(0, this.sortedFiles.length)
-      : planMerge(this.sortedFiles, liveBytes);
+    const plan = isUrgent ? planForSpace(sortedFiles) : planMerge(sortedFiles, liveBytes);
     if (plan === undefined) return Promise.resolve(false);
-    const merged = this.sortedFiles.slice(plan.from, plan.to);
-    const withOldest = plan.from === 0;
-    const bytes = merged.reduce((sum, file) => sum + file.bytes, 0);
+    const files = sortedFiles.slice(plan.from, plan.to);
     // Estimate from live bytes, so that deleting data eventually allows a merge on a full disk.
-    const resultBytes = withOldest ? Math.min(bytes, liveBytes) : bytes;
-    if (isUrgent) shortage?.makeSpace(resultBytes * blocksRatio);
-    else if (!this.hasSpaceFor(resultBytes)) return Promise.resolve(false);
-    this.#merging = this.#merge(merged, withOldest).finally(() => {
+    const resultBytes = Math.min(totalBytesOf(files), plan.from === 0 ? liveBytes : Infinity);
+    const mergeBytes = this.mergeBytes(liveBytes);
+    const isSplit = plan.freesSpace && resultBytes > mergeBytes && !this.hasSpaceFor(resultBytes);
+    const stepBytes = isSplit ? mergeBytes : resultBytes;
+    const makeSpace = (): boolean => {
+      if (!isUrgent) return this.hasSpaceFor(stepBytes);
+      // The files of earlier steps may be pinned, and the log goes on growing.
+      const fits = stepBytes * blocksRatio < must(shortage).usableBytes();
+      if (fits) shortage?.makeSpace(stepBytes * blocksRatio);
+      return fits;
+    };
+    const steps = stepsOf(files, isSplit ? stepBytes : Infinity, plan.from === 0);
+    this.#merging = this.#mergeAll(steps, liveBytes, makeSpace).finally(() => {
       this.#merging = undefined;
-      this.#writers.clear();
     });
     return this.#merging;
   }
 
+  /** The free space that a merge of all sorted files needs. */
+  mergeBytes(liveBytes: number): number {
+    return mergeBytesOf(this.sortedFiles, liveBytes);
+  }
+
   /** Whether the disk is short, and a merge of all sorted files is worthwhile and fits. */
   canFreeSpace(liveBytes: number, shortage: DiskShortage | undefined): boolean {
-    if (shortage === undefined || this.sortedFiles.length < 2) return false;
-    if (!isWorthRewriting({ bytes: this.checkpointBytes, liveBytes }, shortage)) return false;
-    return liveBytes * blocksRatio < shortage.usableBytes();
+    const { length } = this.sortedFiles;
+    if (shortage === undefined || length < 2) return false;
+    const bytes = this.checkpointBytes - length * fileFrameBytes;
+    if (!isWorthRewriting({ bytes, liveBytes }, shortage)) return false;
+    return this.mergeBytes(liveBytes) * blocksRatio < shortage.usableBytes();
   }
 
   /** Whether rows of this size fit the disk with ease. False if its space is unknown. */
@@ -345,21 +373,17 @@ export class CheckpointStore {
   }
 
   async #add(
-    source: RowSource,
+    { source, liveBytes, isBase }: AddedRows,
     state: Readonly<Record<string, unknown>>,
-    isBase: boolean,
   ): Promise<void> {
     await this.#makeFirstManifest();
-    const first = isBase || this.sortedFiles.length === 0;
-    let file: SortedFile | undefined;
-    if (source.next()) {
-      file = await this.#writeSortedFile(first ? "base" : "delta", (writer, slice) =>
-        encodeRows({ source, writer, slice, dropDeleted: first }),
-      );
-    }
-    const added = file === undefined ? [] : [file];
-    await this.#current.replace(added, (sortedFiles) => ({
-      sortedFiles: isBase ? added : [...sortedFiles, ...added],
+    const dropDeleted = isBase || this.sortedFiles.length === 0;
+    const added = await this.#writeSortedFiles(liveBytes, async (writer, slice) => {
+      if (source.next()) await encodeRows({ source, writer, slice, dropDeleted });
+      return true;
+    });
+    await this.#current.replace(must(added), (sortedFiles) => ({
+      sortedFiles: withKinds([...(isBase ? [] : sortedFiles), ...must(added)]),
       state,
     }));
   }
@@ -407,59 +431,84 @@ export class CheckpointStore {
     await this.#current.replace(sortedFiles, () => ({ sortedFiles, state }));
   }
 
-  async #merge(merged: readonly SortedFile[], withOldest: boolean): Promise<boolean> {
+  /** Resolves with whether any step was done. */
+  async #mergeAll(
+    steps: readonly MergeStep[],
+    liveBytes: number,
+    makeSpace: () => boolean,
+  ): Promise<boolean> {
+    for (const [doneCount, step] of steps.entries()) {
+      try {
+        if (!makeSpace() || !(await this.#merge(step, liveBytes))) return doneCount > 0;
+      } finally {
+        this.#writers.clear();
+      }
+    }
+    return true;
+  }
+
+  async #merge({ merged, hiding, dropDeleted }: MergeStep, liveBytes: number): Promise<boolean> {
     const readers: SortedFileReader[] = [];
-    let file: SortedFile | undefined;
+    let written: readonly WrittenFile[] | undefined;
     try {
-      for (const info of merged) {
+      for (const info of [...merged, ...hiding]) {
         readers.push(new SortedFileReader(this.#files, this.#directory, this.#partition, info));
       }
       const isCancelled = (): boolean => this.#closed || this.#adopting !== undefined;
-      file = await this.#writeSortedFile(withOldest ? "base" : "delta", async (writer, slice) =>
-        mergeSortedFiles({ readers, writer, dropDeleted: withOldest, slice, isCancelled }),
-      );
+      const merge = { readers, hidingCount: hiding.length, dropDeleted, isCancelled };
+      written = await this.#writeSortedFiles(liveBytes, (writer, slice) => {
+        // Even without rows the base is replaced, so that no delta takes its place.
+        writer.begin();
+        return mergeSortedFiles({ ...merge, writer, slice });
+      });
     } finally {
       for (const reader of readers) await reader.close();
     }
-    if (file === undefined) return false;
-    const into = file;
+    if (written === undefined) return false;
+    const into = written;
     const ids = new Set(merged.map((info) => info.id));
-    await this.#current.replace([into], (sortedFiles, state) => ({
-      sortedFiles: sortedFiles.flatMap((info) => {
-        if (!ids.has(info.id)) return [info];
-        return info.id === merged[0]?.id ? [into] : [];
-      }),
+    await this.#current.replace(into, (sortedFiles, state) => ({
+      sortedFiles: withKinds(
+        sortedFiles.flatMap((info): readonly WrittenFile[] => {
+          if (!ids.has(info.id)) return [info];
+          return info.id === merged[0]?.id ? into : [];
+        }),
+      ),
       state,
     }));
-    const bytes = merged.reduce((sum, info) => sum + info.bytes, 0);
-    const facts = { partition: this.#partition, runs: merged.length, bytes, into: into.bytes };
-    this.#logger.debug(facts, "checkpoint runs merged");
+    const facts = { runs: merged.length, bytes: totalBytesOf(merged), into: totalBytesOf(into) };
+    this.#logger.debug({ partition: this.#partition, ...facts }, "checkpoint runs merged");
     return true;
   }
 
   /**
-   * Writes a sorted file under a new id and syncs the file, but not the directory. Returns
-   * `undefined` if `fill` returns false. On any failure the file is removed and never written
-   * again.
+   * Writes sorted files under new ids and syncs them, but not the directory. Returns `undefined` if
+   * `fill` returns false. On any failure the files are removed and never written again.
    */
-  async #writeSortedFile(
-    kind: SortedFile["kind"],
-    fill: (writer: SortedFileWriter, slice: TimeSlice) => Promise<boolean>,
-  ): Promise<SortedFile | undefined> {
-    const identity = { id: this.#nextFileId++, partition: this.#partition };
-    const writer = new SortedFileWriter(this.#files, this.#directory, identity);
+  async #writeSortedFiles(
+    liveBytes: number,
+    fill: (writer: SplitWriter, slice: TimeSlice) => Promise<boolean>,
+  ): Promise<readonly WrittenFile[] | undefined> {
+    const create = (): SortedFileWriter =>
+      new SortedFileWriter(this.#files, this.#directory, {
+        id: this.#nextFileId++,
+        partition: this.#partition,
+      });
+    const writer = new SplitWriter(create, fileMaxBytesOf(liveBytes));
     this.#writers.add(writer);
-    let file: SortedFile | undefined;
+    let written: readonly WrittenFile[] | undefined;
     try {
-      if (await fill(writer, new TimeSlice(this.#clock))) file = await writer.finish(kind);
-      return file;
+      if (await fill(writer, new TimeSlice(this.#clock))) written = await writer.finish();
+      return written;
     } finally {
-      if (file === undefined) {
-        writer.abandon();
-        await this.#strays.remove(writer.path);
-      }
+      if (written === undefined)
+        for (const path of writer.abandon()) await this.#strays.remove(path);
     }
   }
+}
+
+function withKinds(sortedFiles: readonly WrittenFile[]): SortedFile[] {
+  return sortedFiles.map((file, place) => ({ ...file, kind: place === 0 ? "base" : "delta" }));
 }
 
 function copyOf(state: object): Readonly<Record<string, unknown>> {

@@ -10,6 +10,8 @@ import type { StrayFiles } from "./stray-files.ts";
 
 export type ManifestContent = Pick<Manifest, "sortedFiles" | "state">;
 
+type FileId = Pick<SortedFile, "id">;
+
 export interface CurrentManifestParts {
   readonly files: FileSystem;
   readonly directory: string;
@@ -47,7 +49,7 @@ export class CurrentManifest {
     return this.#isInDoubt;
   }
 
-  pathOf(file: SortedFile): string {
+  pathOf(file: FileId): string {
     return `${this.#parts.directory}/${sortedFileName(file.id)}`;
   }
 
@@ -57,7 +59,7 @@ export class CurrentManifest {
    * files are removed.
    */
   replace(
-    added: readonly SortedFile[],
+    added: readonly FileId[],
     change: (sortedFiles: readonly SortedFile[], state: Manifest["state"]) => ManifestContent,
   ): Promise<void> {
     const { strays } = this.#parts;
@@ -73,7 +75,7 @@ export class CurrentManifest {
     return replacement;
   }
 
-  async #put(added: readonly SortedFile[], changed: ManifestContent): Promise<void> {
+  async #put(added: readonly FileId[], changed: ManifestContent): Promise<void> {
     const { files, directory, partition, strays, nextFileId } = this.#parts;
     const manifest = { partition, nextFileId: nextFileId(), ...changed };
     const path = `${directory}/${manifestName}`;

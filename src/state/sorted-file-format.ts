@@ -14,6 +14,8 @@ export const sortedFileFormatVersion = 1;
 export const fileHeaderBytes = 32;
 export const blockHeaderBytes = 24;
 export const fileFooterBytes = 48;
+/** What a file of one block needs besides its rows. */
+export const fileFrameBytes = fileHeaderBytes + blockHeaderBytes + fileFooterBytes;
 /** The size of a row's header in a file. A partition's live bytes include it. */
 export const fileRowHeaderBytes = 10;
 /** Stored instead of the body length to mark a deleted row. */
@@ -60,7 +62,7 @@ export type RowSink = (
 /** A file as the manifest describes it. */
 export interface SortedFile {
   readonly id: number;
-  /** A base is self-contained and has no deletions. A delta overrides all older files. */
+  /** The oldest file is the base, and has no deletions. A delta overrides all older files. */
   readonly kind: "base" | "delta";
   /** The number of rows, including deletions. */
   readonly rows: number;

@@ -1,60 +1,22 @@
-/**
- * Plans and executes merges of sorted files, from file to file in one pass. The newest row of each
- * key wins. A merge has one of two triggers:
- *
- * - Space: the files exceed twice the live bytes. All are merged into one base, without deletions.
- * - Count: there are too many deltas. The newest files that together outweigh an older one are
- *   merged with it. So a row is rewritten about once per doubling, and small deltas leave a large
- *   base alone. Such a merge may free nothing, so twice as many deltas are allowed while they are
- *   large.
- */
+/** Merges sorted files, from file to file in one pass. The newest row of each key wins. */
 import { must } from "../base/assert.ts";
 import type { FileSystem } from "../base/files/file-system.ts";
-import { limits } from "../base/limits.ts";
 import type { Clock } from "../base/time/clock.ts";
 import type { SortedFile } from "./sorted-file-format.ts";
 import { SortedFileReader } from "./sorted-file-reader.ts";
-import type { SortedFileWriter } from "./sorted-file-writer.ts";
+import type { RowWriter } from "./sorted-file-writer.ts";
 import { TimeSlice } from "./time-slice.ts";
 
 /** The number of rows processed between two checks of the clock. */
 const rowsPerClockCheck = 16;
 
-/** The files to merge: those at indexes [`from`, `to`). */
-export interface MergePlan {
-  readonly from: number;
-  readonly to: number;
-}
-
-/** The files to merge now, if any. `liveBytes` counts keys, bodies and headers of the live rows. */
-export function planMerge(
-  sortedFiles: readonly SortedFile[],
-  liveBytes: number,
-): MergePlan | undefined {
-  if (sortedFiles.length < 2) return undefined;
-  const total = sortedFiles.reduce((bytes, file) => bytes + file.bytes, 0);
-  if (total > 2 * liveBytes + limits.mergeMinBytes) return bounded(0, sortedFiles.length);
-  const isLarge = must(sortedFiles.at(-1)).bytes >= limits.deltaLargeBytes;
-  if (sortedFiles.length - 1 <= limits.deltasMaxCount * (isLarge ? 2 : 1)) return undefined;
-  let newer = total;
-  for (const [place, file] of sortedFiles.entries()) {
-    newer -= file.bytes;
-    if (file.bytes < newer) return bounded(place, sortedFiles.length);
-  }
-  // Each file outweighs all newer ones together, so their number is logarithmic and needs no merge.
-  return undefined;
-}
-
-/** Limits a merge to its oldest files, in case failed merges have let many files accumulate. */
-export function bounded(from: number, to: number): MergePlan {
-  return { from, to: Math.min(to, from + limits.mergeFilesMaxCount) };
-}
-
 export interface SortedFileMerge {
   /** One reader per file, oldest first, each positioned at the start. */
   readonly readers: readonly SortedFileReader[];
-  readonly writer: Pick<SortedFileWriter, "add" | "isFull" | "flush">;
-  /** Allowed only if the oldest file is being merged, since deletions then have nothing to hide. */
+  /** How many of the last readers only hide older rows: their own are not written. Default 0. */
+  readonly hidingCount?: number;
+  readonly writer: RowWriter;
+  /** Allowed only if no older file has a row that a deletion would have to hide. */
   readonly dropDeleted: boolean;
   readonly slice: TimeSlice;
   isCancelled(): boolean;
@@ -98,7 +60,7 @@ export async function eachLiveRow(
   sortedFiles: readonly SortedFile[],
   visit: (row: SortedFileRow) => void,
 ): Promise<void> {
-  const writer: SortedFileMerge["writer"] = {
+  const writer: RowWriter = {
     add: (table, _hash, buffer, keyStart, _keyBytes, bodyStart, bodyBytes) =>
       visit({ table, buffer, keyStart, bodyStart, bodyBytes }),
     isFull: () => false,
@@ -135,12 +97,13 @@ class Heads {
   }
 
   /** Writes rows until a block ends, the writer is full or the slice is over; `false` when done. */
-  writeSome({ writer, dropDeleted, slice }: SortedFileMerge): boolean {
+  writeSome({ writer, dropDeleted, slice, hidingCount = 0 }: SortedFileMerge): boolean {
+    const writtenCount = this.#readers.length - hidingCount;
+    if (this.#orders.subarray(0, writtenCount).every((order) => order === Infinity)) return false;
     for (let count = 1; ; count++) {
       const newest = this.#lowest();
-      if (newest < 0) return false;
       const row = this.#at(newest);
-      if (!(dropDeleted && row.deleted)) {
+      if (newest < writtenCount && !(dropDeleted && row.deleted)) {
         writer.add(
           row.table,
           row.orderHash,
@@ -158,10 +121,7 @@ class Heads {
     }
   }
 
-  /**
-   * Returns the reader with the newest row of the lowest key, and skips that key's older rows.
-   * Returns -1 at the end.
-   */
+  /** Returns the reader with the newest row of the lowest key, and skips that key's older rows. */
   #lowest(): number {
     const orders = this.#orders;
     let best = -1;

@@ -27,6 +27,12 @@ const copyByLoopMaxBytes = 48;
 /** The number of rows processed between two checks of the clock. */
 const rowsPerClockCheck = 16;
 
+/** Takes rows in order. Call `flush` whenever it `isFull`. */
+export type RowWriter = Pick<SortedFileWriter, "add" | "isFull" | "flush">;
+
+/** A file that has no place in a manifest yet. */
+export type WrittenFile = Omit<SortedFile, "kind">;
+
 export class SortedFileWriter {
   readonly path: string;
   readonly #identity: SortedFileIdentity;
@@ -69,8 +75,9 @@ export class SortedFileWriter {
     return this.#written + this.#sealed;
   }
 
-  hasRows(): boolean {
-    return this.#rows + this.#blockRows > 0;
+  /** Like {@link bytes}, with the open block. */
+  get addedBytes(): number {
+    return this.#written + this.#end;
   }
 
   /** Copies in one row, which must sort after the previous one. Does no I/O. */
@@ -130,7 +137,7 @@ export class SortedFileWriter {
   }
 
   /** Writes the rest, syncs the file and closes it. Throws the same errors as {@link flush}. */
-  async finish(kind: SortedFile["kind"]): Promise<SortedFile> {
+  async finish(): Promise<WrittenFile> {
     if (this.#blockRows > 0) this.#seal();
     this.#reserve(fileFooterBytes);
     const bytes = this.#written + this.#sealed + fileFooterBytes;
@@ -147,7 +154,7 @@ export class SortedFileWriter {
     await this.flush();
     await this.#handle.syncData();
     this.#handle.closeSync();
-    return { id, kind, rows: this.#rows, bytes, checksum: sum };
+    return { id, rows: this.#rows, bytes, checksum: sum };
   }
 
   /** Closes the file after a failed attempt. */
@@ -203,16 +210,13 @@ export class SortedFileWriter {
 interface Encoding {
   /** Must be positioned on its first row. */
   readonly source: RowSource;
-  readonly writer: SortedFileWriter;
+  readonly writer: RowWriter;
   readonly slice: TimeSlice;
   readonly dropDeleted: boolean;
 }
 
-/**
- * Adds the source's rows in time slices. Returns `false` if it added none. Throws the same errors
- * as {@link SortedFileWriter.flush}.
- */
-export async function encodeRows(encoding: Encoding): Promise<boolean> {
+/** Adds the source's rows in time slices. Throws like {@link SortedFileWriter.flush}. */
+export async function encodeRows(encoding: Encoding): Promise<void> {
   const { writer, slice } = encoding;
   while (encodeSome(encoding)) {
     if (writer.isFull()) {
@@ -222,7 +226,6 @@ export async function encodeRows(encoding: Encoding): Promise<boolean> {
       await slice.yieldToEventLoop();
     }
   }
-  return writer.hasRows();
 }
 
 /** Encodes rows until the writer is full or the slice is over. Returns whether rows remain. */

@@ -19,7 +19,7 @@ export interface PendingWrites {
   readonly checkpointBytes: number;
   /** The live values in the log. They stay when their segments are released. */
   readonly valueBytes: number;
-  /** The result of the largest possible merge. */
+  /** The result of the largest step of a merge. */
   readonly mergeBytes: number;
   /** The part of all these that is in unfinished files, and so is no longer free. */
   readonly writtenBytes: number;

@@ -10,6 +10,7 @@ import type { RequestOf, Verb } from "../../src/protocol/verbs/requests.ts";
 import { Machines, emptyCluster } from "../cluster/machines.ts";
 import { upTo } from "../support/numbered.ts";
 import { byRound } from "../support/round.ts";
+import { ValueWorld } from "../values/value-world.ts";
 import { RequestsWorld, codeOf } from "./requests/requests-world.ts";
 
 const mib = 2 ** 20;
@@ -94,6 +95,34 @@ suite("the limits of one partition", () => {
       await push(0);
     }
     assert.ok(must(counts[1]) >= 0.99 * must(counts[0]), counts.join());
+  });
+
+  test("small tasks fill as much of a disk as with four partitions, and then drain", async () => {
+    const world = new ValueWorld();
+    world.files.capacityBytes = 12 * mib;
+    await world.start({ partitions: 1, walSegmentBytes: mib / 2, values: undefined });
+    for (const queue of queues) await world.call("queue.create", { queue });
+    const push = (number: number) =>
+      world.host.call("queue.push", { queue: queueOf(number), payload: Buffer.alloc(400) });
+    let count = 0;
+    for (let added = Infinity; added > 0; count += added) {
+      added = await world.clock.drive(countUntil("DISKFULL", push));
+      await world.rest();
+    }
+    // That many fit if a quarter of the rows is set aside for merges.
+    assert.ok(count >= 18_200, `${count} tasks`);
+    await world.restart();
+    for (const queue of queues) {
+      const { tasks } = await world.call("queue.pop", { queue, count: 1_024 });
+      const leases = tasks.map(({ task, lease }) => ({ task, lease }));
+      await world.call("queue.ack", { queue, leases });
+      count -= tasks.length;
+      // The remaining rows do not fit twice, so only a merge in steps frees space now.
+      if (queue !== queues[7]) continue;
+      await world.rest();
+      await world.call("record.set", { key: "k", value: payload });
+    }
+    assert.deepEqual([count, world.errors], [0, []]);
   });
 
   test("a cluster with one partition holds as many records as with four", async () => {

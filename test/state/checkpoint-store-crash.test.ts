@@ -5,6 +5,7 @@ import { SeededRandom } from "../../src/base/seeded-random.ts";
 import type { CheckpointStore } from "../../src/state/checkpoint-store.ts";
 import { keepAll, keepFirst, loseAll } from "../../simulator/crash-chooser.ts";
 import type { CrashChooser } from "../../simulator/crash-chooser.ts";
+import { withLimits } from "../../simulator/cluster/small-limits.ts";
 import { DiskError } from "../../simulator/disk-error.ts";
 import {
   addRows,
@@ -60,6 +61,15 @@ const attempts: readonly Attempt[] = [
     name: "a merge",
     before: [bulk("x"), bulk("y"), second, bulk("z")],
     run: (store) => store.maybeMerge(0),
+  },
+  {
+    name: "a delta of several files",
+    before: [first],
+    run: (store) =>
+      withLimits({ mergeMinBytes: 1_000 }, async () => {
+        await store.addDelta(new SortedRows(applied(second, third)), { position: 3 }, 0);
+        assert.ok(store.sortedFiles.length > 2);
+      }),
   },
   {
     name: "a merge with a concurrent delta",

@@ -219,7 +219,7 @@ suite("checkpoint store", () => {
     await again.store.close();
   });
 
-  test("a delta added during a merge is ordered after the merged sorted file", async () => {
+  test("a delta added during a merge is ordered after the merged sorted files", async () => {
     const { world, store } = await newStore();
     let live = manyRows(300, "x".repeat(6_000));
     await addRows(world, store, live, { at: 1 });
@@ -235,7 +235,7 @@ suite("checkpoint store", () => {
     assert.equal(await world.clock.drive(merging), true);
     await world.clock.drive(added);
     assert.deepEqual(ended, ["delta", "merge"]);
-    assert.deepEqual(sortedFilesOf(store, "id", "kind"), ["3 base", "4 delta"]);
+    assert.deepEqual(sortedFilesOf(store, "id", "kind"), ["3 base", "5 delta", "4 delta"]);
     assert.deepEqual(store.state, { at: 3 });
     await store.close();
     const again = await openStore(world);

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { limits } from "../../src/base/limits.ts";
 import type { SortedFile } from "../../src/state/sorted-file-format.ts";
-import { planMerge } from "../../src/state/sorted-file-merge.ts";
+import { fileMaxBytesOf, mergeBytesOf, planMerge } from "../../src/state/merge-plan.ts";
 import {
   addRows,
   applied,
@@ -29,6 +29,12 @@ function sortedFilesOf(...sizes: readonly number[]): SortedFile[] {
   }));
 }
 
+function split(bytes: number, liveBytes: number): number[] {
+  const maxBytes = fileMaxBytesOf(liveBytes);
+  const length = Math.ceil(bytes / maxBytes);
+  return Array.from({ length }, (_, at) => Math.min(maxBytes, bytes - at * maxBytes));
+}
+
 /** Simulates deltas and merges using only their sizes. `merged` returns a merge's output size. */
 class Sizes {
   sortedFiles: SortedFile[] = [];
@@ -37,7 +43,7 @@ class Sizes {
   readonly merged: (sizes: readonly number[], withBase: boolean) => number;
 
   constructor(base: number, merged: Sizes["merged"]) {
-    this.sortedFiles = sortedFilesOf(base);
+    this.sortedFiles = sortedFilesOf(...split(base, base));
     this.merged = merged;
   }
 
@@ -47,7 +53,7 @@ class Sizes {
     const plan = planMerge(sortedFilesOf(...sizes), liveBytes);
     if (plan !== undefined) {
       const size = this.merged(sizes.slice(plan.from, plan.to), plan.from === 0);
-      sizes.splice(plan.from, plan.to - plan.from, size);
+      sizes.splice(plan.from, plan.to - plan.from, ...split(size, liveBytes));
       this.written += size;
     }
     this.sortedFiles = sortedFilesOf(...sizes);
@@ -77,20 +83,40 @@ suite("planning a merge", () => {
 
   test("merges all sorted files into a base above twice the live bytes plus mergeMinBytes", () => {
     const over = sortedFilesOf(GB, 900 * MB, 100 * MB + limits.mergeMinBytes, 1);
-    assert.deepEqual(planMerge(over, GB), { from: 0, to: 4 });
-    assert.deepEqual(planMerge(sortedFilesOf(100 * MB, 1), 0), { from: 0, to: 2 });
+    assert.deepEqual(planMerge(over, GB), { from: 0, to: 4, freesSpace: true });
+    assert.deepEqual(planMerge(sortedFilesOf(100 * MB, 1), 0), {
+      from: 0,
+      to: 2,
+      freesSpace: true,
+    });
   });
 
   test("with too many deltas, merges the small ones and leaves a large base alone", () => {
     const small = Array.from({ length: limits.deltasMaxCount }, () => 100 * KB);
-    assert.deepEqual(planMerge(sortedFilesOf(GB, 10 * MB, ...small), GB), { from: 2, to: 18 });
-    assert.deepEqual(planMerge(sortedFilesOf(GB, KB, ...small), GB), { from: 1, to: 18 });
-    assert.deepEqual(planMerge(sortedFilesOf(MB, KB, ...small), 10 * MB), { from: 0, to: 18 });
+    assert.deepEqual(planMerge(sortedFilesOf(GB, 10 * MB, ...small), GB), {
+      from: 2,
+      to: 18,
+      freesSpace: false,
+    });
+    assert.deepEqual(planMerge(sortedFilesOf(GB, KB, ...small), GB), {
+      from: 1,
+      to: 18,
+      freesSpace: false,
+    });
+    assert.deepEqual(planMerge(sortedFilesOf(MB, KB, ...small), 20 * MB), {
+      from: 0,
+      to: 18,
+      freesSpace: false,
+    });
   });
 
   test("a merge reads at most mergeFilesMaxCount sorted files, oldest first", () => {
     const many = sortedFilesOf(...Array.from({ length: 200 }, () => MB));
-    assert.deepEqual(planMerge(many, 0), { from: 0, to: limits.mergeFilesMaxCount });
+    assert.deepEqual(planMerge(many, 0), {
+      from: 0,
+      to: limits.mergeFilesMaxCount,
+      freesSpace: true,
+    });
   });
 
   test("doubling a 1 GB state with new rows keeps few sorted files and write amplification below 9", () => {
@@ -99,15 +125,27 @@ suite("planning a merge", () => {
     for (let round = 1; round <= rounds; round++) sizes.add(100 * KB, GB + round * 100 * KB);
     const amplification = sizes.written / (rounds * 100 * KB);
     assert.ok(amplification < 9, `written ${amplification.toFixed(1)} times`);
-    assert.ok(sizes.mostFiles <= limits.deltasMaxCount + 2, `${sizes.mostFiles} runs`);
+    assert.ok(sizes.mostFiles <= limits.deltasMaxCount + 10, `${sizes.mostFiles} runs`);
   });
 
   test("does not merge large deltas until there are twice the usual maximum", () => {
     const sizes = new Sizes(128 * MB, sum);
+    sizes.sortedFiles = sortedFilesOf(128 * MB);
     for (let round = 1; round <= 2 * limits.deltasMaxCount; round++) sizes.add(128 * MB, 10 * GB);
     assert.equal(sizes.written, 2 * limits.deltasMaxCount * 128 * MB);
     sizes.add(128 * MB, 10 * GB);
-    assert.equal(sizes.sortedFiles.length, 1);
+    assert.ok(sizes.sortedFiles.length < 2 * limits.deltasMaxCount);
+  });
+
+  test("a state that grows ten thousandfold keeps few files, each a fifth of it at most", () => {
+    const sizes = new Sizes(MB, sum);
+    for (let live = 2 * MB; live <= 10 * GB; live += MB) {
+      sizes.add(MB, live);
+      assert.equal(mergeBytesOf(sizes.sortedFiles, live), fileMaxBytesOf(live));
+    }
+    const amplification = sizes.written / (10 * GB);
+    assert.ok(amplification < 9, `written ${amplification.toFixed(1)} times`);
+    assert.ok(sizes.mostFiles <= limits.deltasMaxCount + 10, `${sizes.mostFiles} runs`);
   });
 
   test("overwriting a few hot rows keeps write amplification below 2 and never rewrites the base", () => {
@@ -118,7 +156,7 @@ suite("planning a merge", () => {
     for (let round = 1; round <= 10_000; round++) sizes.add(100 * KB, GB);
     const amplification = sizes.written / (10_000 * 100 * KB);
     assert.ok(amplification < 2, `written ${amplification.toFixed(1)} times`);
-    assert.ok(sizes.mostFiles <= limits.deltasMaxCount + 2);
+    assert.ok(sizes.mostFiles <= limits.deltasMaxCount + 5);
   });
 
   test("overwriting the whole state keeps write amplification below 8 and disk usage bounded", () => {

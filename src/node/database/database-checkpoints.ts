@@ -12,7 +12,7 @@
  */
 import { AssertionError, must } from "../../base/assert.ts";
 import type { Clock, Timer } from "../../base/time/clock.ts";
-import { TrubaError, errorText } from "../../base/errors.ts";
+import { TrubaError, errorText, isOutOfSpace } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import type { Logger } from "../../base/logger.ts";
 import { routineWarnings } from "../../base/routine-warnings.ts";
@@ -237,7 +237,19 @@ export class DatabaseCheckpoints {
         .replicas()
         .restart(log.id, received)
         .catch((error: unknown) => this.#parts.onFatal(error));
+    }).catch(async (error: unknown) => {
+      if (isOutOfSpace(error)) await this.#dropOwn();
+      throw error;
     });
+  }
+
+  /** The local checkpoint is only a cache, and the log no longer continues it. */
+  async #dropOwn(): Promise<void> {
+    const { disk, log } = this.#parts;
+    this.#checkpointer.stop();
+    await this.#checkpointer.settled();
+    this.#compactor.clear();
+    await disk.drop(log.id);
   }
 
   #failed(error: unknown): void {

@@ -291,3 +291,22 @@ scenario(
     assert.equal(behind.node.failure, undefined);
   },
 );
+
+scenario(
+  "a node deletes its own checkpoint if the stored one does not fit beside it",
+  async (world) => {
+    const first = await world.stored(100);
+    const files = new SimulatedFileSystem({ clock: world.time });
+    const behind = await world.start(files);
+    const { position } = must(behind.node.partitions[0]);
+    behind.connection.isCut = true;
+    while (world.database.tables(0).first <= position + 1) {
+      await first.push(11);
+      await delay(world.time, 30_000);
+    }
+    files.capacityBytes += 80 * taskBytes - files.freeBytesSync("data");
+    behind.connection.isCut = false;
+    await world.until(() => behind.node.partitions[0]?.position !== position);
+    assert.equal(await behind.count(), await first.count());
+  },
+);
