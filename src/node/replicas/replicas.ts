@@ -98,6 +98,7 @@ export class Replicas {
    * Partitions whose kinds must not be set again, since that would reopen kinds closed meanwhile.
    */
   readonly #withoutKinds = new Set<number>();
+  #loading = Promise.resolve();
   /** A damaged log may have document changes that no peer has, and that a repair would bring back. */
   #awaitsDocuments: boolean;
 
@@ -222,7 +223,7 @@ export class Replicas {
       this.#at(id).end("abandon");
       await this.#at(id).checkpointer.settled();
       await (received === undefined ? disk.drop(id) : disk.store(id).adopt(received));
-      await this.#reload(id);
+      await this.#oneAtATime(() => this.#reload(id));
     });
   }
 
@@ -237,6 +238,12 @@ export class Replicas {
     });
     this.#changing.set(id, change);
     return change;
+  }
+
+  /** Serializes loads, since each has its own buffers and takes its own slices of time. */
+  #oneAtATime(load: () => Promise<void>): Promise<void> {
+    this.#loading = this.#loading.then(load, load);
+    return this.#loading;
   }
 
   async #install(id: number, received: ReceivedCheckpoint, message: Message): Promise<boolean> {
@@ -254,7 +261,7 @@ export class Replicas {
     }
     this.#at(id).end("freeze");
     await disk.store(id).adopt(received);
-    await this.#reload(id);
+    await this.#oneAtATime(() => this.#reload(id));
     this.#at(id).releaseReads();
     return true;
   }
