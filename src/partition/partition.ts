@@ -7,9 +7,8 @@
  *     serves    accepts operations; without a known leader they are held for a limited time
  *     leads     its log leads; it also proposes the leader's own operations (leadership.ts)
  *
- * When a checkpoint replaces the state, a new object takes over the pending requests. While that
- * one loads, a stand-in without a state keeps them, so that memory never holds two states.
- * lifecycle.ts lists this and the other endings. Invariants:
+ * When a checkpoint replaces the state, this object unloads it, and a new one takes over the pending
+ * requests. lifecycle.ts lists this and the other endings. Invariants:
  *
  * 1. An object holds one state. It is loaded before any entry is applied, and only moves forward.
  * 2. A successor shares the pipeline of its predecessor, which must therefore be frozen.
@@ -83,8 +82,6 @@ import { type WriterProgress, Writers } from "./writers.ts";
 export interface PartitionParts {
   /** Whether this is the placeholder of a damaged replica. */
   readonly isDamaged?: boolean;
-  /** Set by {@link Partition.standIn}. */
-  readonly standsIn?: boolean;
   readonly id: number;
   readonly log: SharedLog;
   readonly store: CheckpointStore;
@@ -150,24 +147,17 @@ const unconfirmed = errorOutcome(
 export class Partition implements ProposalTarget {
   readonly id: number;
   readonly log: SharedLog;
-  readonly state: State;
   /** Whether this node has no replica of the partition. */
   readonly isAbsent: boolean;
-  /** False without a replica, and for a stand-in. Then {@link stack} throws. */
-  readonly hasState: boolean;
-  readonly checkpointer: Checkpointer;
   /** The pops, takes and subscriptions that wait for work in this partition. */
   readonly waiters: Waiters;
   /** The number of operations in each batch that this object has sealed. */
   readonly batches = new Histogram(batchBounds);
   readonly #parts: PartitionParts;
-  readonly #lifecycle: Lifecycle;
-  /** The feature level of the state that a stand-in has replaced. */
-  readonly #formerLevel: number | undefined;
+  readonly #lifecycle = new Lifecycle();
   /** How the predecessor ended, if this object has one. */
   readonly #replacement: Replacement | undefined;
   readonly #taskWarnings: TaskWarnings;
-  readonly #stack: MachineStack;
   readonly #moment: Moment = { timestamp: 0, position: 0, number: 0, seed: 0 };
   readonly #writers = new Writers();
   /** The value of {@link Writers.changes} that was last handled. */
@@ -176,11 +166,17 @@ export class Partition implements ProposalTarget {
   readonly #outbox: Outbox;
   readonly #barriers: Barriers;
   readonly #own: OwnOperations;
-  readonly #apply: BatchApplier;
   readonly #digest: DigestCheck;
-  readonly #admission: Admission;
   readonly #held: HeldAnswers;
-  readonly #stalled: StalledEntries;
+  // These refer to the state, and are set by {@link #useState}.
+  #state!: State;
+  #stack!: MachineStack;
+  #admission!: Admission;
+  #apply!: BatchApplier;
+  #stalled!: StalledEntries;
+  #checkpointer!: Checkpointer;
+  /** The feature level of the state that {@link unload} has freed. */
+  #unloadedLevel: number | undefined;
   /** The estimate of log time, used while another replica stamps the log. */
   readonly #followed: LogTime;
   readonly #followedLine: TimeLine;
@@ -211,25 +207,10 @@ export class Partition implements ProposalTarget {
     this.log = parts.log;
     this.#parts = parts;
     this.isAbsent = parts.log instanceof AbsentLog;
-    const former = parts.standsIn === true ? must(before) : undefined;
-    this.hasState = !this.isAbsent && former === undefined;
-    this.#lifecycle = former === undefined ? new Lifecycle() : former.#lifecycle;
-    this.#formerLevel = former?.level;
-    this.state = new State(parts.random.u32());
-    this.#stack = new MachineStack(this.state, this.#moment, parts);
-    this.#stack.notices.isWanted = true;
-    this.#stack.notices.logsWarnings = () => this.ledTerm > 0;
-    this.#stack.queues.meter.isLeading = () => this.ledTerm > 0;
+    const seed = parts.random.u32();
     this.#taskWarnings = new TaskWarnings(parts);
-    this.#stack.workflows.reads.histories.cache = parts.shownHistories;
-    this.#stack.workflows.events.listener = (workflow, event, id) => {
-      if (event === "expired" && this.ledTerm > 0)
-        parts.runCounters?.maybeWarnOfExpiry({ workflow, id }, parts.logger);
-      if (event === "deleted") parts.runCounters?.forget(workflow);
-      else if (this.ledTerm > 0) parts.runCounters?.add(workflow, event);
-    };
     const { clock, logClock, log } = parts;
-    const followed = former === undefined ? new LogTime(clock) : former.#followed;
+    const followed = new LogTime(clock);
     this.#followed = followed;
     this.#followedLine = {
       now: () => followed.now(),
@@ -252,8 +233,39 @@ export class Partition implements ProposalTarget {
       this.#held = before.#held.attachTo(this);
       this.#hasBegun = before.#hasBegun;
     }
+    const onDispute = (own: NotedDigest, text: string): void => {
+      parts.logger.error({ partition: parts.id }, `replicas have diverged: ${text}`);
+      this.propose(digestReport(own));
+    };
+    this.#digest = new DigestCheck(parts.node, onDispute, parts.nameOf);
+    this.#useState(seed, parts.values);
+    this.waiters = before?.waiters ?? parts.waiters ?? new Waiters(clock, this, this.#stack);
+    if (this.isAbsent) this.waiters.attachTo(this, this.#stack);
+    logClock.watch(this.#onTimeChange);
+    log.onChange(() => {
+      this.#changed = true;
+      this.wake();
+    });
+  }
+
+  /** Creates an empty state, and everything that refers to it. */
+  #useState(seed: number, values: PartitionValues | undefined): void {
+    const parts = this.#parts;
+    const { id, node, log, store, clock, logger, runCounters } = parts;
+    this.#state = new State(seed);
+    this.#stack = new MachineStack(this.#state, this.#moment, { ...parts, values });
+    this.#stack.notices.isWanted = true;
+    this.#stack.notices.logsWarnings = () => this.ledTerm > 0;
+    this.#stack.queues.meter.isLeading = () => this.ledTerm > 0;
+    this.#stack.workflows.reads.histories.cache = parts.shownHistories;
+    this.#stack.workflows.events.listener = (workflow, event, run) => {
+      if (event === "expired" && this.ledTerm > 0)
+        runCounters?.maybeWarnOfExpiry({ workflow, id: run }, logger);
+      if (event === "deleted") runCounters?.forget(workflow);
+      else if (this.ledTerm > 0) runCounters?.add(workflow, event);
+    };
     this.#admission = new Admission({
-      id: parts.id,
+      id,
       log,
       stack: this.#stack,
       lifecycle: this.#lifecycle,
@@ -266,18 +278,11 @@ export class Partition implements ProposalTarget {
       targetLevel: () => this.#targetLevel,
       askForLevel: parts.askForLevel,
       // Only a partition with held outcomes waits, because their release wakes it.
-      hasReadBacklog: () => !this.#held.isEmpty && parts.values?.isBacklogged === true,
+      hasReadBacklog: () => !this.#held.isEmpty && values?.isBacklogged === true,
     });
-    this.waiters = before?.waiters ?? parts.waiters ?? new Waiters(clock, this, this.#stack);
-    if (!this.hasState) this.waiters.attachTo(this, this.#stack);
-    const onDispute = (own: NotedDigest, text: string): void => {
-      parts.logger.error({ partition: parts.id }, `replicas have diverged: ${text}`);
-      this.propose(digestReport(own));
-    };
-    this.#digest = new DigestCheck(parts.node, onDispute, parts.nameOf);
     const shared = {
-      node: parts.node,
-      state: this.state,
+      node,
+      state: this.#state,
       stack: this.#stack,
       moment: this.#moment,
       digest: this.#digest,
@@ -285,10 +290,9 @@ export class Partition implements ProposalTarget {
     };
     this.#apply = new BatchApplier(shared);
     this.#stalled = new StalledEntries(this.#apply, this.#ownBatches, () => this.wake());
-    const { id: partition, store, logger, values } = parts;
-    this.checkpointer = new Checkpointer({
+    this.#checkpointer = new Checkpointer({
       ...shared,
-      partition,
+      partition: id,
       log,
       store,
       clock,
@@ -296,23 +300,36 @@ export class Partition implements ProposalTarget {
       values,
       unapplied: () => this.#stalled.ended,
     });
-    if (former === undefined) logClock.watch(this.#onTimeChange);
-    log.onChange(() => {
-      this.#changed = true;
-      this.wake();
-    });
   }
 
   /**
-   * Returns the object that takes this frozen one's place until the successor has loaded. It stays
-   * frozen, serves nothing, and reports the same position and memory.
+   * Frees the state of a frozen partition, because its successor needs the memory. Until that one
+   * has loaded, this object serves nothing, and still reports its position, level and memory.
    */
-  standIn(): Partition {
-    const standIn = new Partition({ ...this.#parts, values: undefined, standsIn: true }, this);
-    Object.assign(standIn.#moment, this.#moment);
-    standIn.state.heap.bytes += this.state.usedBytes - standIn.state.usedBytes;
-    standIn.checkpointer.stop();
-    return standIn;
+  unload(): void {
+    assert(this.#lifecycle.isFrozen, "only a frozen partition may give up its state");
+    const { seed, usedBytes } = this.#state;
+    const { refusal } = this.#admission;
+    this.#unloadedLevel = this.level;
+    this.#useState(seed, undefined);
+    this.#state.heap.bytes += usedBytes - this.#state.usedBytes;
+    this.#admission.setRefusal(refusal);
+    this.#checkpointer.stop();
+    this.waiters.attachTo(this, this.#stack);
+  }
+
+  /** False without a replica, and after {@link unload}. */
+  get hasState(): boolean {
+    return !this.isAbsent && this.#unloadedLevel === undefined;
+  }
+
+  /** Empty unless {@link hasState}. Like {@link stack}, it must not be kept while a request waits. */
+  get state(): State {
+    return this.#state;
+  }
+
+  get checkpointer(): Checkpointer {
+    return this.#checkpointer;
   }
 
   /** Throws TrubaError NOTLEADER or LOADING without a state: an empty one would say "not found". */
@@ -381,7 +398,7 @@ export class Partition implements ProposalTarget {
 
   /** The feature level that this replica has applied. */
   get level(): number {
-    return this.#formerLevel ?? this.#stack.level.current;
+    return this.#unloadedLevel ?? this.#stack.level.current;
   }
 
   /** The writers that have begun and not ended. */
@@ -763,13 +780,17 @@ export class Partition implements ProposalTarget {
     if (this.#leadership === undefined && term > 0) {
       const { clock, logClock } = this.#parts;
       const { node, watch } = this.#parts;
+      const stack = (): MachineStack => this.#stack;
       this.#leadership = new Leadership({
         term,
         silence: watch === undefined ? undefined : new FailureDetector(watch, node),
         clock,
         logClock,
         moment: this.#moment,
-        stack: this.#stack,
+        // Duties that wait for an outcome must not keep an unloaded state in memory.
+        get stack() {
+          return stack();
+        },
         digest: this.#digest,
         logger: this.#parts.logger,
         partition: this,

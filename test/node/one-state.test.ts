@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
+import { detached } from "../../src/machines/owner.ts";
 import { HttpPort } from "../../src/server/http/http-port.ts";
 import { emptyCluster } from "../cluster/machines.ts";
 import { type MemberClient, MemberClients } from "../server/member-clients.ts";
@@ -9,19 +10,24 @@ import { isFreed } from "../support/garbage.ts";
 import { set } from "./node-world.ts";
 
 /** Stops in the middle of a follower's load, in which each read takes ten seconds. */
-async function loadingFollower(prepare: (follower: MemberClient) => Promise<unknown>) {
+async function loadingFollower(
+  prepare: (follower: MemberClient) => Promise<unknown>,
+  hasLed = false,
+) {
   const memory = { maxBytes: 2 ** 26, machineBytes: 2 ** 40 };
   const cluster = await emptyCluster({ partitions: 1, memory });
   const clients = new MemberClients(cluster);
-  const leader = await clients.connect(await cluster.leader());
-  const host = must(cluster.others(leader.host)[0]);
   await cluster.pass(2_000);
-  await leader.ask("SET a old; QUEUE.CREATE known");
+  const first = await cluster.leader();
+  const host = hasLed ? first : must(cluster.others(first)[0]);
   const follower = await clients.connect(host);
+  await follower.ask("SET a old; QUEUE.CREATE known");
   await prepare(follower);
   const state = new WeakRef(host.partition().state);
   const before = { position: host.partition().position, bytes: host.partition().state.usedBytes };
   host.cutOff = true;
+  await cluster.within(10_000, () => cluster.others(host).some(({ leads }) => leads));
+  const leader = await clients.connect(await cluster.leader());
   await leader.ask("SET a new; QUEUE.PUSH known first");
   await cluster.outgrowLog(set(0, 20_000));
   host.checkpointReadMs = 10_000;
@@ -51,6 +57,23 @@ suite("a replica that loads a peer's checkpoint", () => {
     assert.deepEqual({ position, bytes: state.usedBytes }, story.before);
     await story.finish();
     assert.match(wire.take(), /first/);
+  });
+
+  test("has freed it although a read waits, or the duties of its term as leader", async () => {
+    for (const hasLed of [false, true]) {
+      const reading = new AbortController();
+      await using story = await loadingFollower(async (follower) => {
+        await follower.ask("SET soon x PX 200");
+        const request = { queue: "known", waitMs: 60_000 };
+        const { requests } = follower.host.node;
+        const context = { owner: detached, signal: reading.signal };
+        requests.call("queue.events", request, context).catch(() => {});
+        await follower.ask("PING", 20);
+      }, hasLed);
+      assert.ok(await isFreed(story.state), `hasLed: ${hasLed}`);
+      reading.abort();
+      await story.finish();
+    }
   });
 
   test("refuses writes and reads as a node that is catching up", async () => {

@@ -130,7 +130,7 @@ class Watch {
   }
 
   stop(): void {
-    this.#partition.stack.inbox.onAccepted = undefined;
+    if (this.#partition.hasState) this.#partition.stack.inbox.onAccepted = undefined;
   }
 }
 

@@ -151,7 +151,7 @@ export class Replicas {
 
   /** See `ReplicaChanges.exportCheckpoint`. */
   async exportCheckpoint(id: number, minPosition: number): Promise<ExportedPartition> {
-    const { checkpointer } = this.#at(id);
+    const { checkpointer } = must(this.partitions[id]);
     const log = this.#logs[id];
     if (log === undefined)
       throw new TrubaError("NOTLEADER", `this node has no replica of partition ${id}`);
@@ -220,10 +220,11 @@ export class Replicas {
   restart(id: number, received: ReceivedCheckpoint | undefined): Promise<void> {
     return this.#change(id, async () => {
       const { disk } = this.#parts;
-      this.#at(id).end("abandon");
-      await this.#at(id).checkpointer.settled();
+      const before = must(this.partitions[id]);
+      before.end("abandon");
+      await before.checkpointer.settled();
       await (received === undefined ? disk.drop(id) : disk.store(id).adopt(received));
-      await this.#oneAtATime(() => this.#reload(id));
+      await this.#replace(before);
     });
   }
 
@@ -240,8 +241,18 @@ export class Replicas {
     return change;
   }
 
-  /** Serializes loads, since each has its own buffers and takes its own slices of time. */
-  #oneAtATime(load: () => Promise<void>): Promise<void> {
+  /**
+   * Replaces a frozen partition with one that has loaded the checkpoint. Loads are serialized, since
+   * each has its own buffers and takes its own slices of time.
+   */
+  #replace(before: Partition): Promise<void> {
+    const partition = this.#make(before.id, before);
+    const load = async (): Promise<void> => {
+      before.unload();
+      await partition.load();
+      this.#put(partition);
+      partition.releaseReads();
+    };
     this.#loading = this.#loading.then(load, load);
     return this.#loading;
   }
@@ -249,36 +260,21 @@ export class Replicas {
   async #install(id: number, received: ReceivedCheckpoint, message: Message): Promise<boolean> {
     const { disk } = this.#parts;
     const log = must(this.#logs[id]);
+    const before = must(this.partitions[id]);
     // The received checkpoint may be newer than the one that the message announced.
     const { position, token } = readManifestState(received.state, id);
     const point = { position, token: Buffer.from(token, "hex") };
     // A checkpoint of the old state must not be written over the new one.
-    this.#at(id).checkpointer.stop();
-    await this.#at(id).checkpointer.settled();
+    before.checkpointer.stop();
+    await before.checkpointer.settled();
     if (token === "" || !log.installing(message, point)) {
-      this.#at(id).checkpointer.resume();
+      before.checkpointer.resume();
       return false;
     }
-    this.#at(id).end("freeze");
+    before.end("freeze");
     await disk.store(id).adopt(received);
-    await this.#oneAtATime(() => this.#reload(id));
-    this.#at(id).releaseReads();
+    await this.#replace(before);
     return true;
-  }
-
-  /**
-   * Replaces a frozen partition with one that has loaded the checkpoint. No variable of a caller may
-   * keep the frozen one meanwhile: the new state needs its memory.
-   */
-  async #reload(id: number): Promise<void> {
-    this.#put(this.#at(id).standIn());
-    const partition = this.#make(id, this.#at(id));
-    await partition.load();
-    this.#put(partition);
-  }
-
-  #at(id: number): Partition {
-    return must(this.partitions[id]);
   }
 
   async #add(id: number, plan: ReplicaPlan, checkpoint?: ReceivedCheckpoint): Promise<void> {
@@ -300,7 +296,7 @@ export class Replicas {
 
   async #remove(id: number, files: Removal): Promise<void> {
     const { plans, logs, wal, disk, shared } = this.#parts;
-    const before = this.#at(id);
+    const before = must(this.partitions[id]);
     const damaged = disk.damaged.get(id);
     const { replica } = must(damaged ?? this.raftGroups[id]);
     // After a crash, the files of an earlier replica would be taken for this one's.
@@ -361,7 +357,7 @@ export class Replicas {
   }
 
   #put(partition: Partition): void {
-    partition.setRefusal(this.#at(partition.id).admission.refusal);
+    partition.setRefusal(must(this.partitions[partition.id]).admission.refusal);
     this.partitions[partition.id] = partition;
   }
 

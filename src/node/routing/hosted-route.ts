@@ -83,7 +83,6 @@ export class HostedRoute implements OutcomeSink {
   /** Cancels all queries and watches, because the gateway has left or the route is closing. */
   end(): void {
     this.#isOpen = false;
-    this.#seen.partition = undefined;
     for (const query of this.#queries.values()) query.abort(new RouteChanged());
     for (const id of this.#interests.keys()) this.unwatch(id);
   }
