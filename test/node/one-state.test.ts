@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
-import { detached } from "../../src/machines/owner.ts";
+import type { Partition } from "../../src/partition/partition.ts";
 import { HttpPort } from "../../src/server/http/http-port.ts";
 import { emptyCluster } from "../cluster/machines.ts";
 import { type MemberClient, MemberClients } from "../server/member-clients.ts";
@@ -59,19 +59,15 @@ suite("a replica that loads a peer's checkpoint", () => {
     assert.match(wire.take(), /first/);
   });
 
-  test("has freed it although a read waits, or the duties of its term as leader", async () => {
+  test("has freed it although a request keeps the partition, or a former leader's duty waits", async () => {
     for (const hasLed of [false, true]) {
-      const reading = new AbortController();
-      await using story = await loadingFollower(async (follower) => {
-        await follower.ask("SET soon x PX 200");
-        const request = { queue: "known", waitMs: 60_000 };
-        const { requests } = follower.host.node;
-        const context = { owner: detached, signal: reading.signal };
-        requests.call("queue.events", request, context).catch(() => {});
-        await follower.ask("PING", 20);
+      const kept: Partition[] = [];
+      await using story = await loadingFollower((follower) => {
+        kept.push(follower.host.partition());
+        return follower.ask("SET soon x PX 200");
       }, hasLed);
       assert.ok(await isFreed(story.state), `hasLed: ${hasLed}`);
-      reading.abort();
+      assert.throws(() => kept[0]?.stack, { code: "LOADING" });
       await story.finish();
     }
   });
