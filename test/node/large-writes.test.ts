@@ -96,7 +96,9 @@ suite("large writes", () => {
     // 2.5 MB of rows: a round is due when five segments are full.
     assert.equal(await write(simulation, 400, (at) => at % 50), 5);
     assert.ok(runs.bytes < 0.55 * 400 * valueBytes, `${runs.bytes} bytes of runs`);
-    assert.equal(simulation.files.paths().filter((path) => path.endsWith(".run")).length, 1);
+    // The files hold each row once.
+    const checkpointBytes = simulation.node.partitions[0]?.checkpointer.checkpointBytes ?? 0;
+    assert.equal(Math.floor(checkpointBytes / valueBytes), 50);
   });
 
   test("the log length is bounded, however much is overwritten", async () => {

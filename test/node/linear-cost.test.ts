@@ -115,8 +115,10 @@ async function copiesAt(valueBytes: number): Promise<Map<string, number>> {
   await stage("restart", () => world.start());
   // The last checkpoint then merges all runs.
   const merge = () => withLimits({ mergeMinBytes: -Infinity }, () => world.node.checkpoint());
+  const names = (): Set<string> => new Set(world.files.listSync("data/partitions/0000"));
+  const unmerged = names();
   await stage("merge", merge);
-  assert.equal(world.files.listSync("data/partitions/0000").length, 2);
+  assert.deepEqual([...names().intersection(unmerged)], ["manifest"]);
   await stage("transfer", () => transfer(world));
   const backup = await stage("backup", () => bytesOf(world.node.backups.stream()));
   const unpacking = { chunks: split(backup), directory: "/r", begin() {}, async partition() {} };
