@@ -84,7 +84,7 @@ export class InboxWorkload {
   get isDrained(): boolean {
     const { rows } = this.#cluster.database.inbox.content;
     const node = this.#cluster.nodeOn(0);
-    if (this.#openCount > 0 || node === undefined) return false;
+    if (this.#openCount > 0 || !isLoaded(node)) return false;
     // The last attempt of a row may be older than the queue.
     const isValidRejection = ({ target, error = "" }: TableRow): boolean =>
       target === full
@@ -130,9 +130,9 @@ export class InboxWorkload {
   get isClean(): boolean {
     return this.#cluster.machines.every(
       ({ node }) =>
-        node?.partitions.every(
-          (each) => each.hasState && each.stack.inbox.positions().length === 0,
-        ) && sessionsOf(node).length === 0,
+        isLoaded(node) &&
+        node.partitions.every(({ stack }) => stack.inbox.positions().length === 0) &&
+        sessionsOf(node).length === 0,
     );
   }
 
@@ -223,7 +223,7 @@ export class InboxWorkload {
   #administer(): void {
     const { machines, time, swarm } = this.#cluster;
     const { node, number } = pick(this.#random, machines);
-    if (node === undefined) return;
+    if (!isLoaded(node)) return;
     const isPushing = this.#phase === "pushing";
     const nowMs = time.monotonicMs();
     const requests: AnyRequest[] = [];
@@ -254,6 +254,10 @@ export class InboxWorkload {
       this.#repeat(meanMs, task);
     });
   }
+}
+
+function isLoaded(node: Node | undefined): node is Node {
+  return node?.partitions.every(({ hasState }) => hasState) === true;
 }
 
 function machineOf({ partitions }: Node, queue: string) {

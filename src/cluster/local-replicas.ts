@@ -63,7 +63,7 @@ export class LocalReplicas {
   }
 
   get hasAlwaysBeenAlone(): boolean {
-    return this.isAlone && must(this.#node.partitions[0]).stack.members.version === 0;
+    return this.isAlone && this.#logged?.version === 0;
   }
 
   get roster(): Roster {
@@ -73,9 +73,10 @@ export class LocalReplicas {
     // The node may have crashed between committing its first roster and writing `node.json`, and
     // then that roster's level applies.
     const first = must(this.#node.partitions[0]);
-    const logged = first.stack.members;
+    const logged = this.#logged;
     const ownLevel = Math.max(first.level, this.#node.startLevel);
-    const level = logged.version > 0 ? levelOf(readRoster(logged.text)) : ownLevel;
+    const level =
+      logged !== undefined && logged.version > 0 ? levelOf(readRoster(logged.text)) : ownLevel;
     const { expected, wasRestored } = this.#node.identity;
     const isSpread = this.#node.identity.placement === "spread";
     const inputs = [this.facts, factor, level, isSpread];
@@ -140,8 +141,7 @@ export class LocalReplicas {
    */
   follow(heard?: Roster): void {
     let { roster } = this;
-    const first = must(this.#node.partitions[0]);
-    const logged = first.hasState ? first.stack.members : undefined;
+    const logged = this.#logged;
     // Never go back to an older roster, although a lagging log or peer may offer one. It could
     // delete a replica that has become a voter, or recreate a deleted one under its old id.
     if (logged !== undefined && logged.version > roster.version) roster = readRoster(logged.text);
@@ -223,6 +223,12 @@ export class LocalReplicas {
     const replaces = (replica: ReplicaId, partition: number): boolean =>
       replica !== 0 && ![0, replica].includes(this.replicaOf(node, partition));
     return this.#node.isLogFull && memberOf(roster, node)?.replicas.some(replaces) === true;
+  }
+
+  /** The roster in the first partition, unless this node lacks its state. */
+  get #logged(): { readonly version: number; readonly text: string } | undefined {
+    const first = must(this.#node.partitions[0]);
+    return first.hasState ? first.stack.members : undefined;
   }
 
   get #index(): RosterIndex {

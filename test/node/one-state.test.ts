@@ -88,6 +88,15 @@ suite("a replica that loads a peer's checkpoint", () => {
     assert.equal(await follower.ask("SET b 1; GET a"), "+OK new");
   });
 
+  test("stops cleanly, and catches up after its restart", async () => {
+    await using story = await loadingFollower(async () => {});
+    const { host } = story.follower;
+    host.checkpointReadMs = 0;
+    await host.restart("stop");
+    await story.cluster.pass(2_000);
+    await story.cluster.expectEqual();
+  });
+
   test("is not ready, and still reports its status and metrics", async () => {
     await using story = await loadingFollower(async () => {});
     const { cluster, follower } = story;

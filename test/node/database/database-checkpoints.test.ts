@@ -98,6 +98,8 @@ class World {
   }
 }
 
+type Started = Awaited<ReturnType<World["start"]>>;
+
 function scenario(title: string, play: (world: World) => Promise<void>): void {
   test(title, () =>
     withLimits(small, async () => {
@@ -261,36 +263,51 @@ scenario("many events of runs start one checkpoint, although the log is short", 
   await close();
 });
 
-scenario(
-  "a node that has fallen behind frees its state before it loads the stored one",
-  async (world) => {
-    const first = await world.stored(11);
-    let readMs = 0;
-    const latencyMs = ({ kind, path }: { kind: string; path: string }): number =>
-      kind === "read" && /\d\/\d+\.run$/.test(path) ? readMs : 0;
-    const behind = await world.start(new SimulatedFileSystem({ clock: world.time, latencyMs }));
-    const partition = () => must(behind.node.partitions[0]);
-    const state = new WeakRef(partition().state);
-    const { position } = partition();
-    behind.connection.isCut = true;
-    while (world.database.tables(0).first <= position + 1) {
-      await first.push(11);
-      await delay(world.time, 30_000);
-    }
-    readMs = 12_000;
-    behind.connection.isCut = false;
-    await world.until(() => !partition().hasState);
-    const [counted, pushed] = [behind.count(), behind.push(1)];
-    readMs = 0;
-    await delay(world.time, 11_000);
-    assert.deepEqual([partition().hasState, await isFreed(state)], [false, true]);
-    assert.equal(behind.node.cluster.places()[0]?.totals, undefined);
-    await pushed;
-    assert.ok((await counted) >= 22);
-    assert.equal(await behind.count(), await first.count());
-    assert.equal(behind.node.failure, undefined);
-  },
-);
+/** Cuts a node off until the log is trimmed past it. */
+async function leaveBehind(world: World, first: Started, behind: Started): Promise<number> {
+  const { position } = must(behind.node.partitions[0]);
+  behind.connection.isCut = true;
+  while (world.database.tables(0).first <= position + 1) {
+    await first.push(11);
+    await delay(world.time, 30_000);
+  }
+  return position;
+}
+
+/** Returns when a node has begun to load the stored checkpoint, which takes twelve seconds. */
+async function loadingNode(world: World) {
+  const first = await world.stored(11);
+  let readMs = 0;
+  const latencyMs = ({ kind, path }: { kind: string; path: string }): number =>
+    kind === "read" && /\d\/\d+\.run$/.test(path) ? readMs : 0;
+  const behind = await world.start(new SimulatedFileSystem({ clock: world.time, latencyMs }));
+  const partition = must(behind.node.partitions[0]);
+  const state = new WeakRef(partition.state);
+  await leaveBehind(world, first, behind);
+  readMs = 12_000;
+  behind.connection.isCut = false;
+  await world.until(() => !partition.hasState);
+  readMs = 0;
+  return { first, behind, state };
+}
+
+scenario("a node frees its state before it loads the stored one, and calls wait", async (world) => {
+  const { first, behind, state } = await loadingNode(world);
+  const [counted, pushed] = [behind.count(), behind.push(1)];
+  await delay(world.time, 11_000);
+  assert.deepEqual([behind.node.replicas.length, await isFreed(state)], [0, true]);
+  assert.equal(behind.node.cluster.places()[0]?.totals, undefined);
+  await pushed;
+  assert.ok((await counted) >= 22);
+  assert.equal(await behind.count(), await first.count());
+  assert.equal(behind.node.failure, undefined);
+});
+
+scenario("a node stops cleanly while it loads the stored checkpoint", async (world) => {
+  const { behind } = await loadingNode(world);
+  await behind.node.stop();
+  assert.equal(behind.node.failure, undefined);
+});
 
 scenario(
   "a node deletes its own checkpoint if the stored one does not fit beside it",
@@ -298,12 +315,7 @@ scenario(
     const first = await world.stored(100);
     const files = new SimulatedFileSystem({ clock: world.time });
     const behind = await world.start(files);
-    const { position } = must(behind.node.partitions[0]);
-    behind.connection.isCut = true;
-    while (world.database.tables(0).first <= position + 1) {
-      await first.push(11);
-      await delay(world.time, 30_000);
-    }
+    const position = await leaveBehind(world, first, behind);
     files.capacityBytes += 80 * taskBytes - files.freeBytesSync("data");
     behind.connection.isCut = false;
     await world.until(() => behind.node.partitions[0]?.position !== position);
