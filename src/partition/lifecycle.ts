@@ -3,7 +3,7 @@
  *
  *     running   accepts, proposes and applies operations
  *     stopped   accepts and proposes nothing, but still applies what the log commits
- *     frozen    applies and proposes nothing, but still accepts operations for its successor
+ *     frozen    applies and proposes nothing, but accepts operations for its successor until unloaded
  *     closed    both stopped and frozen
  */
 import { assert } from "../base/assert.ts";
