@@ -95,10 +95,10 @@ export class Checkpointer {
     return this.#frozenBytes + Math.min(changedBytes, liveBytes);
   }
 
-  /** The free space that the largest rewrite needs. The repair of damage writes all rows. */
+  /** See `CheckpointStore.mergeBytes`. */
   get mergeBytes(): number {
     const { store, state } = this.#parts;
-    return this.#isDamaged ? state.liveBytes : store.mergeBytes(state.liveBytes);
+    return store.mergeBytes(state.liveBytes);
   }
 
   /** See `CheckpointStore.unfinishedBytes`. */

@@ -302,8 +302,8 @@ suite("a cluster with a small member", () => {
     });
     await world.pass(1_000);
     const count = await fill((round) => a.set(`key ${round}`, "x".repeat(50_000)));
-    // The last write is the one that exceeds the capacity.
-    assert.ok((count - 1) * 50_000 < 0.7 * 4 * mib);
+    // The last write is the one that reaches the capacity.
+    assert.equal(count, Math.ceil((0.7 * 4 * mib) / 50_000));
     await assert.rejects(a.set("more", "x"), /memory of small is full/);
     await world.pass(12_000);
     assert.ok(a.leads);

@@ -11,6 +11,7 @@ import { Machines, emptyCluster } from "../cluster/machines.ts";
 import { upTo } from "../support/numbered.ts";
 import { byRound } from "../support/round.ts";
 import { ValueWorld } from "../values/value-world.ts";
+import { set } from "./node-world.ts";
 import { RequestsWorld, codeOf } from "./requests/requests-world.ts";
 
 const mib = 2 ** 20;
@@ -123,6 +124,57 @@ suite("the limits of one partition", () => {
       await world.call("record.set", { key: "k", value: payload });
     }
     assert.deepEqual([count, world.errors], [0, []]);
+  });
+
+  test("a damaged checkpoint that does not fit twice refuses new data, until there is space", async () => {
+    const world = new ValueWorld();
+    world.files.capacityBytes = 12 * mib;
+    await world.start({ partitions: 1, walSegmentBytes: mib / 2, values: undefined });
+    const write = (key: string) => world.host.call("record.set", { key, value: Buffer.alloc(400) });
+    for (const round of upTo(70))
+      await world.clock.drive(Promise.all(upTo(200).map((at) => write(`k${round}-${at}`))));
+    await world.clock.drive(world.node.checkpoint());
+    await world.rest();
+    assert.equal(await world.clock.drive(codeOf(write("before"))), "done");
+    const { checkpointer } = must(world.node.partitions[0]);
+    world.files.flipBit(must(world.paths(/\.run$/)[0]), 100, 1);
+    await assert.rejects(world.clock.drive(checkpointer.check()), { code: "STOPPED" });
+    await world.rest();
+    assert.equal(await world.clock.drive(codeOf(write("damaged"))), "DISKFULL");
+    world.files.capacityBytes *= 2;
+    await world.rest();
+    assert.equal(checkpointer.isDamaged, false);
+    await world.restart();
+    await world.clock.drive(write("repaired"));
+    assert.equal(world.node.partitions[0]?.stack.records.count, 14_002);
+  });
+
+  test("a member whose rows fill most of its disk catches up by replacing its replica", async () => {
+    const cluster = await emptyCluster({ partitions: 1, walSegmentBytes: mib / 4 });
+    const leader = await cluster.leader();
+    const behind = must(cluster.others(leader)[0]);
+    const write = (key: string) =>
+      leader.node.requests.call(
+        "record.set",
+        { key, value: Buffer.alloc(400) },
+        { owner: detached },
+      );
+    for (const round of upTo(70))
+      await cluster.time.drive(Promise.all(upTo(200).map((at) => write(`k${round}-${at}`))));
+    await cluster.time.drive(behind.node.checkpoint());
+    const { files } = behind;
+    files.capacityBytes += 4 * mib - files.freeBytesSync("/srv");
+    const replica = () => behind.node.raftGroups[0]?.replica;
+    const before = replica();
+    behind.cutOff = true;
+    await cluster.outgrowLog(set(0, 100_000));
+    behind.cutOff = false;
+    const hasAll = (): boolean =>
+      behind.partition().serves && behind.partition().position === leader.partition().position;
+    await cluster.within(60_000, () => replica() !== before && hasAll());
+    await cluster.pass(1_000);
+    await cluster.expectEqual();
+    await cluster.stop();
   });
 
   test("a cluster with one partition holds as many records as with four", async () => {

@@ -40,6 +40,8 @@ class Sizes {
   sortedFiles: SortedFile[] = [];
   written = 0;
   mostFiles = 0;
+  /** The most files at once with less than half of the maximum size. */
+  mostSmallFiles = 0;
   readonly merged: (sizes: readonly number[], withBase: boolean) => number;
 
   constructor(base: number, merged: Sizes["merged"]) {
@@ -58,6 +60,8 @@ class Sizes {
     }
     this.sortedFiles = sortedFilesOf(...sizes);
     this.mostFiles = Math.max(this.mostFiles, sizes.length);
+    const small = sizes.filter((size) => 2 * size < fileMaxBytesOf(liveBytes));
+    this.mostSmallFiles = Math.max(this.mostSmallFiles, small.length);
   }
 
   total(): number {
@@ -126,15 +130,18 @@ suite("planning a merge", () => {
     const amplification = sizes.written / (rounds * 100 * KB);
     assert.ok(amplification < 9, `written ${amplification.toFixed(1)} times`);
     assert.ok(sizes.mostFiles <= limits.deltasMaxCount + 10, `${sizes.mostFiles} runs`);
+    assert.ok(sizes.mostSmallFiles <= limits.deltasMaxCount + 2, `${sizes.mostSmallFiles} small`);
   });
 
   test("does not merge large deltas until there are twice the usual maximum", () => {
     const sizes = new Sizes(128 * MB, sum);
+    // One file, as in a state of 10 GB.
     sizes.sortedFiles = sortedFilesOf(128 * MB);
     for (let round = 1; round <= 2 * limits.deltasMaxCount; round++) sizes.add(128 * MB, 10 * GB);
     assert.equal(sizes.written, 2 * limits.deltasMaxCount * 128 * MB);
     sizes.add(128 * MB, 10 * GB);
-    assert.ok(sizes.sortedFiles.length < 2 * limits.deltasMaxCount);
+    // Fifteen of them fit into one file.
+    assert.equal(sizes.sortedFiles.length, 2 * limits.deltasMaxCount + 2 - 14);
   });
 
   test("a state that grows ten thousandfold keeps few files, each a fifth of it at most", () => {
@@ -146,6 +153,7 @@ suite("planning a merge", () => {
     const amplification = sizes.written / (10 * GB);
     assert.ok(amplification < 9, `written ${amplification.toFixed(1)} times`);
     assert.ok(sizes.mostFiles <= limits.deltasMaxCount + 10, `${sizes.mostFiles} runs`);
+    assert.ok(sizes.mostSmallFiles <= limits.deltasMaxCount + 2, `${sizes.mostSmallFiles} small`);
   });
 
   test("overwriting a few hot rows keeps write amplification below 2 and never rewrites the base", () => {
