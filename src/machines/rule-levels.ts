@@ -125,6 +125,10 @@ const ruleLevels = {
   sharedLimits: 6,
   /** A delivered session has the settings that its worker must obey, whoever has declared them. */
   deliveredSettings: 6,
+  /** A counted nack without a delay gets the default back-off. */
+  defaultBackoff: 6,
+  /** A replacing push also removes the dead tasks of its key. */
+  replacedDeaths: 6,
 } as const;
 
 export type Rule = keyof typeof ruleLevels;
