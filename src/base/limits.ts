@@ -40,6 +40,10 @@ export const limits = {
   leaseMinMs: 100,
   /** Maximum lease duration: twelve hours. */
   leaseMaxMs: 43_200_000,
+  /** Each expiry doubles the next lease or silence timeout of the same work, up to an hour. */
+  leaseDoubledMaxMs: 3_600_000,
+  /** A holder that was late gets new work this long after its next request, so its results go first. */
+  lateResultWaitMs: 100,
   /** Default lease duration of a queue. */
   leaseDefaultMs: 30_000,
   /** Default number of deliveries after which a task becomes dead. */

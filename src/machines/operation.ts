@@ -141,6 +141,7 @@ export const operationCodes = {
   queueRetry: define(189, "queue.retry"),
   queueUpdate: define(190, "queue.update"),
   definitionDeclare: define(191, "definition.queue"),
+  broken: define(192, { effect: "drains", level: 6 }),
 } as const;
 
 /** The codes of one machine. Their names begin with its noun. */

@@ -1,11 +1,11 @@
 /**
  * An owner holds leased tasks and active sessions. It identifies a client connection by node, node
  * incarnation and connection number (docs/reference/queues-and-sessions.md#holders). When the
- * client goes away, its work is released immediately. *Detached* work has no owner, and is released
+ * connection ends, its work is released immediately. *Detached* work has no owner, and is released
  * only when it times out.
  *
- * When the node goes away, the work of a client that reclaims passes to a *reservation*: an owner
- * without a connection. Leases and epochs stay valid, so the client can move the work to its next
+ * If the client reclaims, its work passes to a *reservation* instead: an owner without a
+ * connection. Leases and epochs stay valid, so the client can move the work to its next
  * connection. The leader releases what is left after the grace period (partition/reservations.ts).
  *
  *                     node  incarnation                         connection
@@ -51,7 +51,11 @@ export function ownerText({ incarnation, connection }: Owner): string {
 /** The owner as a list of tasks names it. */
 export function holderText(owner: Owner): string {
   if (isDetached(owner)) return "detached";
-  return owner.node === detached.node ? "reserved" : ownerText(owner);
+  return isReservation(owner) ? "reserved" : ownerText(owner);
+}
+
+export function isReservation(owner: Owner): boolean {
+  return owner.node === detached.node && !isDetached(owner);
 }
 
 /** Whether the owner's client has announced that it reclaims its work after reconnecting. */
@@ -72,6 +76,11 @@ export function reservationFor(owner: Owner, release: Release): Owner | undefine
 /** Whether the reservation's unclaimed deliveries do not count as attempts. */
 export function isOrderlyReservation({ connection }: Owner): boolean {
   return connection === orderly;
+}
+
+/** Whether the owner stands for a client whose connection or node has failed. */
+export function isCrashReservation(owner: Owner): boolean {
+  return isReservation(owner) && !isOrderlyReservation(owner);
 }
 
 /** The number of bytes that {@link writeOwner} writes. */

@@ -129,6 +129,10 @@ const ruleLevels = {
   defaultBackoff: 6,
   /** A replacing push also removes the dead tasks of its key. */
   replacedDeaths: 6,
+  /** A lost delivery can be resumed until the next one begins, and an expiry doubles the lease. */
+  lateResults: 6,
+  /** An orderly stop does not repeat work that has only one attempt. */
+  singleAttempts: 6,
 } as const;
 
 export type Rule = keyof typeof ruleLevels;

@@ -274,10 +274,11 @@ export class MachineStack {
     if (operation.code === operationCodes.forget)
       return { kind: "count", count: this.once.forget(operation.f64(), limits.dueMaxRows) };
     const { code } = operation;
-    const { disconnected, closed, reserved, restarted, stopped } = operationCodes;
-    if (code === disconnected || code === closed || code === reserved) {
+    const { disconnected, broken, closed, reserved, restarted, stopped } = operationCodes;
+    if (code === disconnected || code === broken || code === closed || code === reserved) {
       const owner = readOwner(operation);
-      const release = { moment, isOrderly: code !== disconnected, mayReserve: code === reserved };
+      const isOrderly = code === closed || code === reserved;
+      const release = { moment, isOrderly, mayReserve: code === reserved || code === broken };
       return this.#giveBack(release, (holder, how) => holder.release(owner, how));
     }
     if (code === restarted || code === stopped) {

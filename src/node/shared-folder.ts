@@ -50,6 +50,8 @@ interface Gap {
 
 export class SharedFolder {
   readonly directory: SharedDirectory;
+  /** Called when log time jumps at this process's own node. */
+  readonly timeJumpListeners: (() => void)[] = [];
   readonly #parts: SharedFolderParts;
   #ownership: Ownership | undefined;
   /** The node's start or stop that is in progress. */
@@ -222,6 +224,9 @@ export class SharedFolder {
     }
     const ownership = await own(this);
     this.#ownership = ownership;
+    ownership.node.requests.onTimeJump(() => {
+      for (const listener of this.timeJumpListeners) listener();
+    });
     // A server would exit and be restarted. Here, the next owner recovers the log.
     ownership.node.onFatal((error) => {
       const text = `the node of ${this.directory.path} has failed, and releases the directory`;

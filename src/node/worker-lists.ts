@@ -58,7 +58,7 @@ export class WorkerLists {
     const all = [...waiting, ...others.filter(({ connection }) => !listed.has(connection))];
     const workers = all.slice(0, limits.workersShownMaxCount).map((owner) => {
       const given = names.get(owner) ?? [];
-      const { via, address, client, process: label, sinceMs } = owners.describe(owner);
+      const { via, address, client, process: label, sinceMs, lateSinceMs } = owners.describe(owner);
       const name = [...new Set(given.flatMap((each) => each || []))].sort().join(", ");
       const known = present({
         address,
@@ -66,6 +66,7 @@ export class WorkerLists {
         process: cut(label),
         name: cut(name),
         sinceMs,
+        lateSinceMs,
       });
       return Object.assign({ owner: ownerText(owner), via, waits: given.length }, known);
     });

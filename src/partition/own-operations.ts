@@ -101,6 +101,11 @@ export function disconnected(owner: Owner): OwnOperation {
   };
 }
 
+/** Reserves the work of a connection that was lost. What its client does not reclaim is a loss. */
+export function broken(owner: Owner): OwnOperation {
+  return { ...disconnected(owner), code: operationCodes.broken };
+}
+
 /** Like {@link disconnected}, for a clean close: the deliveries are not counted. */
 export function closed(owner: Owner): OwnOperation {
   return { ...disconnected(owner), code: operationCodes.closed };

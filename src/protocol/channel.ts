@@ -10,8 +10,10 @@ import type {
   AnyRequest,
   DeliveredSession,
   DeliveredTask,
+  Lease,
   RequestOf,
   ResponseOf,
+  SessionHandle,
   Verb,
 } from "./verbs/requests.ts";
 import type { Insertion } from "./insertion.ts";
@@ -30,6 +32,8 @@ export interface TaskDemand {
   readonly leaseMs?: number;
   /** Work that must run alone is delivered provisionally. */
   readonly isolates?: boolean | undefined;
+  /** So is work that a loss would make dead. The consumer confirms its start. */
+  readonly confirms?: boolean | undefined;
   readonly credit: number;
   /** The part of the credit for tasks that cannot start immediately. */
   readonly ahead?: number | undefined;
@@ -45,8 +49,15 @@ export interface SessionDemand {
   readonly kinds: readonly string[];
   /** As in {@link TaskDemand}. */
   readonly isolates?: boolean | undefined;
+  readonly confirms?: boolean | undefined;
   readonly credit: number;
 }
+
+/** A delivery whose handler is about to start. A session's `leaseMs` is its silence timeout. */
+export type RunningWork = { readonly leaseMs: number; readonly timeoutMs: number | undefined } & (
+  | ({ readonly queue: string } & Lease)
+  | ({ readonly isRun: boolean } & SessionHandle)
+);
 
 export interface OutputDemand extends Omit<RequestOf<"workflow.events">, "waitMs"> {
   readonly credit: number;
@@ -176,6 +187,11 @@ export interface Channel {
   offLoss?(listener: (loss: Loss) => void): void;
   /** Calls `listener` with notifications about held tasks and sessions that are not detached. */
   onNotice?(listener: (notice: Notice) => void): void;
+  /**
+   * In a shared directory: makes the node keep the work while this process lives. The node is told
+   * before the call returns. Without `work`, it forgets all that was named.
+   */
+  nameRunning?: ((work?: RunningWork) => void) | undefined;
   /** Estimated log time, which leases expire by, in ms since 1970. It may step backwards. */
   serverNowMs(): number;
   /**

@@ -13,6 +13,8 @@ export type Notice =
   /** The task's run asks its handler to end. The lease holds, so that a result still counts. */
   | ({ readonly type: "stopping"; readonly queue: string } & Lease)
   | Recall
+  /** A renewal is missing. The client gets no further work until it sends a request. */
+  | { readonly type: "late" }
   | ({ readonly type: "removed" } & SessionHandle)
   /** The workflow run behind this session has received a new signal. */
   | ({ readonly type: "nudged" } & SessionHandle)

@@ -58,6 +58,9 @@ const worker = {
   process: text("the client's process id and host, such as 4711@web-1").optional(),
   name: text("the names of its subscriptions, separated by commas").optional(),
   sinceMs: moment("when the connection first asked any queue for tasks").optional(),
+  lateSinceMs: moment(
+    "set while it is stuck: when it missed a renewal or a timeout, without a request since",
+  ).optional(),
   waits: count("its subscriptions and waiting pops; with 0, it only holds tasks"),
   held: count("tasks that it holds, prefetched ones included; absent if unknown").optional(),
 };

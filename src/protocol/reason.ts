@@ -67,6 +67,13 @@ export const noReason = "its last delivery was given back without a reason";
 /** Stored for a lost task or session from feature level 4 on. Older levels keep their own texts. */
 export const workerLost = "its worker crashed or lost its connection";
 
+/** Stored for work that has only one attempt, if a stop has interrupted it. */
+export const workerStopped = "its worker was stopped during its only attempt";
+
+export function handlerTimeoutText(timeoutMs: number): string {
+  return `the handler took longer than ${timeoutMs} ms`;
+}
+
 export const leaseExpired = "the lease ended";
 
 /** The reason of a task that dies by `maxLosses`. Rows depend on it. */

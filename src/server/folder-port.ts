@@ -16,6 +16,7 @@ import type { RespClient } from "./resp/resp-client.ts";
 import { embeddedContext } from "./embedded-context.ts";
 import { metricsText } from "./metrics/metrics-text.ts";
 import { refuseOldLibrary } from "./old-libraries.ts";
+import { runningWorkCommand } from "./running-command.ts";
 import { Successors } from "./successors.ts";
 
 interface OwnerParts {
@@ -43,8 +44,11 @@ export async function ownFolder(parts: OwnerParts): Promise<Ownership> {
   );
   const facts = { partitions: node.identity.partitions, log: options.log?.database.name, settings };
   const successors = new Successors(environment.clock, { isTakeover: parts.isTakeover === true });
+  const context = embeddedContext({ node, logger });
+  context.isOfDirectory = true;
   const commands = new CommandIndex([
     ...commandTable(),
+    runningWorkCommand(context),
     textCommand("TRUBA.OWNER", "Return the owner's settings.", async (client) => {
       refuseOldLibrary(client);
       return JSON.stringify(facts);
@@ -59,7 +63,6 @@ export async function ownFolder(parts: OwnerParts): Promise<Ownership> {
       return "OK";
     }),
   ]);
-  const context = embeddedContext({ node, logger });
   // The library names its version before its process.
   context.onProcess = (client) => {
     if (isEarlierRelease(client.libraryVersion)) node.upgrade.addOldProcess(client);

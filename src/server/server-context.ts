@@ -82,6 +82,8 @@ export class ServerContext {
   readonly chunkedReplies = new WeakMap<ListedClient, ChunkedReply>();
   /** Answers the requests of mounted consoles. Whoever creates the context sets it. */
   mounts: ConsoleService | undefined;
+  /** True for the socket of a shared directory, whose clients are all on this machine. */
+  isOfDirectory = false;
   /** Set on the socket of a shared directory. Called when a client has named its process. */
   onProcess: ((client: ListedClient & { readonly gone: AbortSignal }) => void) | undefined;
 

@@ -2,11 +2,12 @@
 import type { QueueWorker, QueueWorkers } from "../../src/protocol/overview.ts";
 import { queryText } from "../address.ts";
 import { sendForJson } from "../http.ts";
-import { Empty, Loaded } from "../parts/layout.tsx";
+import { useNowMs } from "../node-context.ts";
+import { Badge, Empty, Loaded } from "../parts/layout.tsx";
 import { type Column, Table } from "../parts/table.tsx";
 import { Time } from "../parts/value.tsx";
 import { usePolled } from "../polling.ts";
-import { countText, counted } from "../text.ts";
+import { countText, counted, spanText } from "../text.ts";
 
 const viaTexts: Readonly<Record<QueueWorker["via"], string>> = {
   resp: "RESP",
@@ -20,8 +21,12 @@ const columns: readonly Column<QueueWorker>[] = [
   {
     title: "Worker",
     class: "name",
-    cell: ({ name, client, process }) =>
-      name ?? client ?? process ?? <span class="quiet">unnamed</span>,
+    cell: ({ name, client, process, lateSinceMs }) => (
+      <>
+        {name ?? client ?? process ?? <span class="quiet">unnamed</span>}
+        <Stuck sinceMs={lateSinceMs} />
+      </>
+    ),
   },
   {
     title: "Connection",
@@ -40,6 +45,18 @@ const columns: readonly Column<QueueWorker>[] = [
 export function Workers({ queue }: { queue: string }) {
   const polled = usePolled((signal) => loadWorkers(queue, signal), [queue]);
   return <Loaded polled={polled}>{(list) => <List {...list} />}</Loaded>;
+}
+
+/** Marks a worker that has missed a renewal or a timeout, and has not responded since. */
+export function Stuck({ sinceMs }: { sinceMs: number | undefined }) {
+  const nowMs = useNowMs();
+  if (sinceMs === undefined) return null;
+  return (
+    <>
+      {" "}
+      <Badge tone="bad">stuck: no response for {spanText(Math.max(0, nowMs - sinceMs))}</Badge>
+    </>
+  );
 }
 
 export function loadWorkers(queue: string, signal: AbortSignal): Promise<QueueWorkers> {

@@ -6,7 +6,7 @@ import { usePolled } from "../polling.ts";
 import type { ListedTask } from "../task-pages.ts";
 import { spanText, timeText } from "../text.ts";
 import { call } from "../verbs.ts";
-import { connectionText, loadWorkers } from "./queue-workers.tsx";
+import { connectionText, loadWorkers, Stuck } from "./queue-workers.tsx";
 
 export const withoutConnection: Readonly<Record<string, string>> = {
   detached: "no connection: popped over HTTP, or detached",
@@ -21,7 +21,12 @@ export function useConnections(queue: string, isWanted: boolean): readonly Queue
 }
 
 export function HolderLines(props: { task: ListedTask; connections: readonly QueueWorker[] }) {
-  const { name = "an unnamed worker", place, held } = useHolder(props.task, props.connections);
+  const {
+    name = "an unnamed worker",
+    place,
+    held,
+    stuck,
+  } = useHolder(props.task, props.connections);
   return (
     <>
       <small class="holder">
@@ -32,6 +37,7 @@ export function HolderLines(props: { task: ListedTask; connections: readonly Que
           </>
         )}
         by <b>{name}</b>
+        {stuck}
       </small>
       <small class="line" title={place}>
         {place}
@@ -51,13 +57,24 @@ export function HolderCard({ queue, task }: { queue: string; task: number }) {
   } as const;
   const { value } = usePolled((signal) => call("queue.peek", request, signal), [queue, task]);
   const leased = value?.tasks.find((each) => each.task === task);
-  const { name = "unnamed", place, held } = useHolder(leased ?? {}, useConnections(queue, true));
+  const {
+    name = "unnamed",
+    place,
+    held,
+    stuck,
+  } = useHolder(leased ?? {}, useConnections(queue, true));
   if (leased === undefined) return null;
   return (
     <Card title="Holder">
       <Facts
         facts={[
-          ["Worker", name],
+          [
+            "Worker",
+            <>
+              {name}
+              {stuck}
+            </>,
+          ],
           ["Held for", held],
           ["Connection", place, "double"],
         ]}
@@ -78,6 +95,7 @@ function useHolder(task: Partial<ListedTask>, connections: readonly QueueWorker[
   return {
     name: name ?? connection?.client ?? connection?.process,
     place: unconnected ?? place ?? "its node has not reported the connection",
+    stuck: <Stuck sinceMs={connection?.lateSinceMs} />,
     held: sinceMs && (
       <time title={timeText(sinceMs)}>{spanText(Math.max(0, nowMs - sinceMs))}</time>
     ),

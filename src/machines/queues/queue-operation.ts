@@ -11,7 +11,7 @@ import { listedStates, reportSteps } from "../../protocol/verbs/queue-fields.ts"
 import { checkedStack } from "../../protocol/stack.ts";
 import { type Operation, type OperationWriter, operationCodes } from "../operation.ts";
 import { type Owner, writeOwner } from "../owner.ts";
-import { popIsolates, popNamed, popOutlasts } from "./operations/pop.ts";
+import { popConfirms, popIsolates, popNamed, popOutlasts } from "./operations/pop.ts";
 import { purgeDead, purgeWaitingOnly } from "./operations/sweep.ts";
 import { writeInt64 } from "./rows/int64.ts";
 import { writeLabel } from "./rows/short-text.ts";
@@ -95,10 +95,12 @@ export function popOperation(
     worker,
     isolates,
     outlastsOwner,
+    confirms,
   }: RequestOf<"queue.pop"> & {
     worker?: Buffer | undefined;
     isolates?: boolean;
     outlastsOwner?: boolean;
+    confirms?: boolean;
   },
   owner: Owner,
   startable = Infinity,
@@ -109,7 +111,8 @@ export function popOperation(
       count |
         (worker === undefined ? 0 : popNamed) |
         (isolates === true ? popIsolates : 0) |
-        (outlastsOwner === true ? popOutlasts : 0),
+        (outlastsOwner === true ? popOutlasts : 0) |
+        (confirms === true ? popConfirms : 0),
     );
     writer.f64(leaseMs);
     writeOwner(writer, owner);

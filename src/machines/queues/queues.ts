@@ -25,7 +25,8 @@ import { dead, leased, waiting } from "./rows/delivery-row.ts";
 import { handleDeadTasks, registerHook, reportDeaths } from "./operations/dead-tasks.ts";
 import { endDelay, retryTasks } from "./operations/delays.ts";
 import { nextTask } from "./operations/failure-credit.ts";
-import { giveBack, holderDisconnected, leaseEnded, notHandled } from "./operations/give-back.ts";
+import { expireLease, giveBack, holderDisconnected, notHandled } from "./operations/give-back.ts";
+import { heldDelivery } from "./operations/late-holder.ts";
 import { expireKeptTasks, nextKeptExpiry } from "./operations/kept-expiry.ts";
 import { mayPrefetch, popTasks } from "./operations/pop.ts";
 import { cancelTask, moveTask } from "./operations/move.ts";
@@ -166,6 +167,12 @@ export class QueueMachine implements TimedMachine, Holder {
   /** Whether the task would be delayed by the nack, or by its own back-off. */
   isDelayedBy(nack: Nack, task: number): boolean {
     return withBackoff(this.#tables, this.#moment, task, nack).delayMs > 0;
+  }
+
+  /** When the lease ends, or `undefined` if it no longer holds. */
+  leaseEndsAtMs(task: number, lease: number): number | undefined {
+    const delivery = heldDelivery(this.#tables, task, lease);
+    return delivery === 0 ? undefined : this.#tables.deliveries.dueAt(delivery);
   }
 
   leasedCount(queue: string): number {
@@ -349,7 +356,7 @@ export class QueueMachine implements TimedMachine, Holder {
     for (; rows < maxRows && stopDeadlines.first() <= timestamp; rows++)
       giveUpTask(tables, moment, stopDeadlines.first(1));
     for (; rows < maxRows && tables.leases.first() <= timestamp; rows++)
-      giveBack(tables, moment, tables.leases.first(1), leaseEnded);
+      expireLease(tables, moment, tables.leases.first(1));
     for (; rows < maxRows && tables.delays.first() <= timestamp; rows++)
       endDelay(tables, tables.delays.first(1), tables.delays.first());
     rows += expireTasks(tables, moment, maxRows - rows);

@@ -208,7 +208,8 @@ function resultFields(
 }
 
 function noteFields(notes: TaskNotes | undefined, previewBytes: number | undefined) {
-  const shown = notes && without(without(notes, "lossesInRow"), "provisionalLease");
+  const { failures, progress, startedAtMs, losses } = notes ?? {};
+  const shown = present({ failures, progress, startedAtMs, losses });
   const last = notes?.failures?.at(-1);
   if (previewBytes === undefined || last === undefined) return shown;
   return { ...shown, failures: [without(last, "stack")] };

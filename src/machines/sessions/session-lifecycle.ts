@@ -1,18 +1,26 @@
 /** The state transitions of a session. `sessions.ts` decodes operations and checks the epoch. */
 import { limits } from "../../base/limits.ts";
 import { historyCapacity } from "../../protocol/history-limits.ts";
+import { workerStopped } from "../../protocol/reason.ts";
 import type { DeliveredSession, RequestOf } from "../../protocol/verbs/requests.ts";
 import type { Value } from "../../values/reference.ts";
+import { doubledLeaseMs } from "../lease-length.ts";
 import type { Moment } from "../machine.ts";
 import type { ErrorOutcome, SessionOutcome, SessionStatus } from "../outcome.ts";
-import { type Owner, detached } from "../owner.ts";
+import { type Owner, detached, isCrashReservation, isDetached, isReservation } from "../owner.ts";
 import { supports } from "../rule-levels.ts";
 import { eventSummary } from "./event-summary.ts";
 import { countingRecord, tailOf } from "./history-parts.ts";
 import { laneName } from "./lanes.ts";
 import { dueAfter, kindDelayMs, useKindDelay, notHandled } from "./repeat-time.ts";
 import { sessionIdText } from "./session-id.ts";
-import { type SessionLoss, countLoss, hasOnlyOneLoss, isSuspect } from "./session-losses.ts";
+import {
+  type SessionLoss,
+  countLoss,
+  hasOnlyOneLoss,
+  isSuspect,
+  runsOnce,
+} from "./session-losses.ts";
 import type { RecordsSize } from "./session-notes.ts";
 import type { SessionTables } from "./session-read.ts";
 import {
@@ -53,6 +61,8 @@ export interface Turn {
 interface Taker {
   readonly owner: Owner;
   readonly isolates: boolean;
+  /** A delivery that a loss would make dead is provisional until it begins. */
+  readonly confirms: boolean;
   /** See `history-parts.ts`. */
   readonly takesTails: boolean;
 }
@@ -157,7 +167,7 @@ export class SessionLifecycle {
     }
     if (turn.replaces) records.drop(number, 0, session.recordsCount);
     written = this.#withRecords(written, turn.records);
-    if (turn.next === "sleep") notes.setLosses(number, undefined);
+    if (turn.next === "sleep") notes.forgetLosses(number);
     else if (turn.next === "retry" || turn.records.length > 0) notes.interruptLosses(number);
     if (turn.next === "hold") return this.#put("appended", this.#touched(written, moment));
     if (turn.next === "release") return this.release(written, moment, turn.afterMs);
@@ -211,15 +221,61 @@ export class SessionLifecycle {
     return this.#postpone(session, afterMs, moment);
   }
 
+  /** Ends a delivery whose silence timeout has passed. */
+  expire(session: SessionRow, moment: Moment): void {
+    const { context, notes } = this.#tables;
+    const { number, owner } = session;
+    if (!supports(context.level(), "lateResults")) return this.lose(session, "silence", moment);
+    if (isCrashReservation(owner)) return this.lose(session, "disconnection", moment);
+    if (!isDetached(owner)) context.notices.add(owner, { type: "late" });
+    notes.countExpiry(number);
+    this.lose(session, "silence", moment);
+  }
+
   /** Ends a delivery whose owner is gone. A provisional one does not count. */
-  lose(session: SessionRow, loss: SessionLoss, moment: Moment): SessionOutcome {
+  lose(session: SessionRow, loss: SessionLoss, moment: Moment): void {
     const { notes } = this.#tables;
+    this.#noteLapse(session, loss === "silence" ? session.owner : detached, moment);
     if (notes.maybeEndProvisional(session.number)) {
       if (hasOnlyOneLoss(this.#tables, session)) notes.setLosses(session.number, 2);
-      return this.release(session, moment);
+      return void this.release(session, moment);
     }
     const cause = countLoss(this.#tables, session, loss);
-    return this.#postpone(session, loss === "silence" ? useKindDelay : 0, moment, cause);
+    this.#postpone(session, loss === "silence" ? useKindDelay : 0, moment, cause);
+  }
+
+  /** Ends a delivery whose owner or node has stopped in order. */
+  interrupt(session: SessionRow, moment: Moment): void {
+    if (runsOnce(this.#tables, session) && !this.#tables.notes.isProvisional(session.number))
+      return void this.#postpone(session, 0, moment, workerStopped);
+    if (isReservation(session.owner)) this.#noteLapse(session, detached, moment);
+    this.release(session, moment);
+  }
+
+  /**
+   * Returns the session if it is held with this epoch, perhaps again. A delivery that the node has
+   * ended can be resumed until anything else happens to the session.
+   */
+  heldOrResumed(session: SessionRow, epoch: number, moment: Moment): SessionRow | undefined {
+    if (session.state === "active") return session.epoch === epoch ? session : undefined;
+    const { notes, rows } = this.#tables;
+    const lapsed = notes.lapsed(session.number);
+    if (lapsed?.epoch !== epoch || lapsed.storedEpoch !== session.epoch) return undefined;
+    if (session.state !== "stored") return undefined;
+    const { owner, repeats } = lapsed;
+    notes.setLapsed(session.number, undefined);
+    notes.setLosses(session.number, lapsed.losses);
+    const resumed = this.#touched({ ...session, state: "active", epoch, owner, repeats }, moment);
+    rows.put(resumed);
+    return resumed;
+  }
+
+  /** Call it before the delivery ends. `owner` holds the session if the delivery is resumed. */
+  #noteLapse({ number, epoch, repeats }: SessionRow, owner: Owner, moment: Moment): void {
+    const { context, notes } = this.#tables;
+    if (!supports(context.level(), "lateResults")) return;
+    const losses = notes.losses(number);
+    notes.setLapsed(number, { epoch, owner, repeats, losses, storedEpoch: moment.number });
   }
 
   /** Postpones the session by `afterMs` (or {@link useKindDelay}). It dies at its repeat limit. */
@@ -265,20 +321,25 @@ export class SessionLifecycle {
 
   deliver(
     session: SessionRow,
-    { owner, isolates, takesTails }: Taker,
+    { owner, isolates, confirms, takesTails }: Taker,
     moment: Moment,
   ): DeliveredSession {
     const { kinds, rows, records, notes, runs } = this.#tables;
     const kind = kinds.of(session.kind);
     const repeats = session.repeats + 1;
     const epoch = moment.number;
-    const dueAtMs = moment.timestamp + kind.silenceMs;
-    rows.put({ ...session, state: "active", owner, epoch, dueAtMs, repeats });
+    const silenceMs = this.#silenceMsOf(session);
+    const dueAtMs = moment.timestamp + silenceMs;
+    const active: SessionRow = { ...session, state: "active", owner, epoch, dueAtMs, repeats };
+    rows.put(active);
+    notes.setLapsed(session.number, undefined);
     const traceparent = notes.text(session.number, "traceparent");
     const failures = notes.failures(session.number);
     const id = idOf(session);
     const isAtRisk = isSuspect(this.#tables, session);
-    const provisional = isAtRisk && isolates;
+    const isLast = kind.maxRepeats > 0 && repeats >= kind.maxRepeats;
+    const awaitsBegin = confirms && isLast && !(isAtRisk && isolates);
+    const provisional = awaitsBegin || (isAtRisk && isolates);
     const alone = isAtRisk && !(isolates && hasOnlyOneLoss(this.#tables, session));
     if (provisional) notes.markProvisional(session.number);
     const { recordsCount: count, checksum } = session;
@@ -297,11 +358,13 @@ export class SessionLifecycle {
       ...(failures === 0 ? {} : { failures }),
       ...(run && { run: isTail ? { ...run, history: { count, checksum } } : run }),
       ...(supports(this.#tables.context.level(), "deliveredSettings") && {
-        silenceMs: kind.silenceMs,
+        silenceMs,
         ...(run && { maxBytes: kind.maxBytes - limits.historyReserveBytes }),
       }),
       ...(alone && { alone }),
       ...(provisional && { provisional }),
+      ...(runsOnce(this.#tables, active) && { once: true }),
+      ...(awaitsBegin && { awaitsBegin }),
     };
   }
 
@@ -324,7 +387,7 @@ export class SessionLifecycle {
   /** From feature level 2 on, a dead session always has a last error. */
   #die(session: SessionRow, cause?: string): SessionOutcome {
     const { notes, context } = this.#tables;
-    notes.setLosses(session.number, undefined);
+    notes.forgetLosses(session.number);
     notes.maybeEndProvisional(session.number);
     if (supports(context.level(), "causeOfDeath")) {
       const defaultReason = `it was given up after ${session.repeats} deliveries`;
@@ -338,6 +401,8 @@ export class SessionLifecycle {
   #wake(session: SessionRow, records: readonly Value[], dueAtMs: number): SessionOutcome {
     const longer = this.#withRecords(session, records);
     this.#tables.notes.setFailures(session.number, 0);
+    // A late owner could delete the records, or sleep through the signal, without having seen it.
+    this.#tables.notes.setLapsed(session.number, undefined);
     return this.#put("stored", { ...longer, state: "stored", dueAtMs, repeats: 0 });
   }
 
@@ -378,8 +443,12 @@ export class SessionLifecycle {
 
   /** Restarts the session's silence timeout. */
   #touched(session: SessionRow, moment: Moment): SessionRow {
-    const { silenceMs } = this.#tables.kinds.of(session.kind);
-    return { ...session, dueAtMs: moment.timestamp + silenceMs };
+    return { ...session, dueAtMs: moment.timestamp + this.#silenceMsOf(session) };
+  }
+
+  #silenceMsOf({ kind, number }: SessionRow): number {
+    const { kinds, notes } = this.#tables;
+    return doubledLeaseMs(kinds.of(kind).silenceMs, notes.expiries(number));
   }
 
   /** The turns of runs reach the breaker in `workflows/failed-attempts.ts`. */

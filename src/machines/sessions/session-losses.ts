@@ -38,6 +38,12 @@ export function hasOnlyOneLoss({ context, notes }: SessionTables, { number }: Se
   return (notes.losses(number) ?? Infinity) <= 1 && supports(context.level(), "forgivenLoss");
 }
 
+/** As `runsOnce` for a task. The client that has opened a session does not use that attempt. */
+export function runsOnce({ context, kinds }: SessionTables, session: SessionRow): boolean {
+  const isOnly = session.repeats > 0 && kinds.of(session.kind).maxRepeats === 1;
+  return isOnly && supports(context.level(), "singleAttempts");
+}
+
 /** Whether the next delivery of a stored session should run alone. */
 export function isSuspect(
   { context, kinds, notes }: SessionTables,

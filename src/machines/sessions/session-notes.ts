@@ -6,6 +6,8 @@
  *           1          the reason for the last failure, as text
  *           2          signals received while active: u32 pending records, u32 their bytes
  *           3 …        those records, or their references as in session-records.ts
+ *           65,528     the {@link LapsedDelivery}, as JSON (feature level 6)
+ *           65,529     f64 silence timeouts since the last sleep (feature level 6)
  *           65,530     for a run: the attempts without a record, as JSON (feature level 4)
  *           65,531     empty: the current delivery is provisional (feature level 4)
  *           65,532     f64 consecutive losses, once there has been one (feature level 4)
@@ -21,6 +23,7 @@ import type { State } from "../../state/state.ts";
 import { type Value, ownedValue } from "../../values/reference.ts";
 import { FailureRows } from "../failures/failure-rows.ts";
 import type { MachineContext } from "../notices.ts";
+import type { Owner } from "../owner.ts";
 import type { SlotByNumber, TableSlots } from "../row-slots.ts";
 import { supports } from "../rule-levels.ts";
 import { PlacedRows } from "./placed-rows.ts";
@@ -36,6 +39,8 @@ const places = {
   reason: 1,
   signals: 2,
   firstRecord: 3,
+  lapsed: 0xfff8,
+  expiries: 0xfff9,
   attempts: 0xfffa,
   provisional: 0xfffb,
   losses: 0xfffc,
@@ -50,6 +55,16 @@ type TextNote = "traceparent" | "reason" | "stack" | "runningSteps" | "attempts"
 export interface RecordsSize {
   readonly recordsCount: number;
   readonly bytes: number;
+}
+
+/** What a late owner needs to resume its delivery. See `SessionLifecycle.heldOrResumed`. */
+export interface LapsedDelivery {
+  readonly epoch: number;
+  readonly owner: Owner;
+  readonly repeats: number;
+  readonly losses: number | undefined;
+  /** The epoch with which the session was stored. */
+  readonly storedEpoch: number;
 }
 
 const noRecords: RecordsSize = { recordsCount: 0, bytes: 0 };
@@ -125,8 +140,38 @@ export class SessionNotes {
     if (this.losses(session) !== undefined) this.setLosses(session, 0);
   }
 
+  /** See `lease-length.ts`. */
+  expiries(session: number): number {
+    return this.#number(session, places.expiries) ?? 0;
+  }
+
+  countExpiry(session: number): void {
+    this.#putNumber(session, places.expiries, this.expiries(session) + 1);
+  }
+
+  /** After a sleep or a death, earlier losses say nothing about the next delivery. */
+  forgetLosses(session: number): void {
+    this.setLosses(session, undefined);
+    this.setLapsed(session, undefined);
+    this.#rows.maybeRemove(session, places.expiries);
+  }
+
+  lapsed(session: number): LapsedDelivery | undefined {
+    const json = this.#rows.get(session, places.lapsed);
+    return json && (JSON.parse(json.toString()) as LapsedDelivery);
+  }
+
+  setLapsed(session: number, lapsed: LapsedDelivery | undefined): void {
+    if (lapsed === undefined) this.#rows.maybeRemove(session, places.lapsed);
+    else this.#rows.put(session, places.lapsed, Buffer.from(JSON.stringify(lapsed)));
+  }
+
   markProvisional(session: number): void {
     this.#rows.put(session, places.provisional, Buffer.alloc(0));
+  }
+
+  isProvisional(session: number): boolean {
+    return this.#rows.get(session, places.provisional) !== undefined;
   }
 
   /** Returns whether the delivery was provisional. */
@@ -176,7 +221,7 @@ export class SessionNotes {
     this.setText(session, "attempts", "");
     this.setLastError(session, "");
     this.setFailures(session, 0);
-    this.setLosses(session, undefined);
+    this.forgetLosses(session);
     this.maybeEndProvisional(session);
     this.takeSignals(session);
   }

@@ -17,7 +17,8 @@
  *     remove           u8 bytes of the kind (0 = any), kind, id
  *     turn             id, f64 epoch, then see turn-operation.ts
  *     create kind      u8 1 to alter, one kind: see kind-rows.ts
- *     take             owner, u16 count, u16 kinds, for each u8 bytes, name, [u8 1: isolates]
+ *     take             owner, u16 count, u16 kinds, for each u8 bytes, name,
+ *                      [u8 flags (1 isolates, 2 confirms)]
  *     revive           id
  *     name kinds       f64 node, kinds: see kind-rows.ts
  *     close kind       u8 bytes of the kind, kind
@@ -46,6 +47,10 @@ export const flagData = 1;
 export const flagDetached = 2;
 /** A flag of `new`: the session starts in the stored state. */
 export const flagStored = 4;
+/** A flag of `take`: a session that must run alone is delivered provisionally. */
+export const takeIsolates = 1;
+/** A flag of `take`: so is a session that a loss would make dead. */
+export const takeConfirms = 2;
 
 interface Context {
   readonly owner: Owner;
@@ -209,15 +214,16 @@ function turnOperation(request: RequestOf<"session.turn">): Operation {
 /** Its slot is unused: a take applies to whichever partition it is sent to. */
 export function takeOperation(
   request: RequestOf<"session.take">,
-  { owner, isolates }: { readonly owner: Owner; readonly isolates?: boolean },
+  taker: { readonly owner: Owner; readonly isolates?: boolean; readonly confirms?: boolean },
 ): Operation {
+  const flags = (taker.isolates ? takeIsolates : 0) | (taker.confirms ? takeConfirms : 0);
   const kinds = new Set(request.kinds);
   const encode = (writer: OperationWriter): void => {
-    writeOwner(writer, owner);
+    writeOwner(writer, taker.owner);
     writer.u16(request.count ?? 1);
     writer.u16(kinds.size);
     for (const kind of kinds) writer.shortAscii(kind);
-    if (isolates === true) writer.u8(1);
+    if (flags !== 0) writer.u8(flags);
   };
   return { code: operationCodes.sessionTake, slot: 0, encode };
 }

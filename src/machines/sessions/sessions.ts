@@ -41,7 +41,13 @@ import { parseSessionId, sessionIdText } from "./session-id.ts";
 import { SessionIndex, type SessionTotals } from "./session-index.ts";
 import { type SessionOpening, SessionLifecycle } from "./session-lifecycle.ts";
 import { SessionNotes } from "./session-notes.ts";
-import { flagData, flagDetached, flagStored } from "./session-operation.ts";
+import {
+  flagData,
+  flagDetached,
+  flagStored,
+  takeConfirms,
+  takeIsolates,
+} from "./session-operation.ts";
 import {
   type RunLayer,
   type SessionReadVerb,
@@ -292,7 +298,7 @@ export class SessionMachine implements TimedMachine, Holder {
     let rows = this.#tables.breakers.handleDue(moment.timestamp, maxRows);
     for (; rows < maxRows && silences.first() <= moment.timestamp; rows++) {
       const session = this.#rows.read(this.#rows.find(silences.first(1)));
-      this.#life.lose(session, "silence", moment);
+      this.#life.expire(session, moment);
     }
     return rows;
   }
@@ -328,7 +334,7 @@ export class SessionMachine implements TimedMachine, Holder {
   releaseAll(moment: Moment): void {
     const { silences } = this.#index;
     while (silences.size > 0)
-      this.#life.release(this.#rows.read(this.#rows.find(silences.first(1))), moment);
+      this.#life.interrupt(this.#rows.read(this.#rows.find(silences.first(1))), moment);
   }
 
   /** Clears which node named each kind. The next node to name its kinds adopts them all. */
@@ -429,12 +435,13 @@ export class SessionMachine implements TimedMachine, Holder {
       return this.#life.signal(session, record, moment);
     }
     const epoch = operation.f64();
-    if (session.state !== "active" || session.epoch !== epoch) return fenced(session, epoch);
+    const held = this.#life.heldOrResumed(session, epoch, moment);
+    if (held === undefined) return fenced(session, epoch);
     const endsDelivery =
       code === operationCodes.sessionStore || code === operationCodes.sessionTurn;
-    if (isRun && endsDelivery) return this.#life.release(session, moment);
-    const outcome = this.#applyAsOwner(operation, session, moment);
-    return outcome.kind === "session" ? this.#withSignals(outcome, session) : outcome;
+    if (isRun && endsDelivery) return this.#life.release(held, moment);
+    const outcome = this.#applyAsOwner(operation, held, moment);
+    return outcome.kind === "session" ? this.#withSignals(outcome, held) : outcome;
   }
 
   #withSignals(outcome: SessionOutcome, session: SessionRow): SessionOutcome {
@@ -478,7 +485,9 @@ export class SessionMachine implements TimedMachine, Holder {
       lanes.push(...ofKind);
       takesTails &&= parseTakenKind(name).takesTails;
     }
-    const taker = { owner, takesTails, isolates: operation.at < operation.end };
+    const flags = operation.at < operation.end ? operation.u8() : 0;
+    const isolates = (flags & takeIsolates) !== 0;
+    const taker = { owner, takesTails, isolates, confirms: (flags & takeConfirms) !== 0 };
     const sessions: DeliveredSession[] = [];
     let bytes = 0;
     while (sessions.length < count) {
@@ -529,7 +538,7 @@ export class SessionMachine implements TimedMachine, Holder {
       const session = this.#rows.read(this.#rows.find(number));
       const reservation = reservationFor(session.owner, release);
       if (reservation !== undefined) this.#rows.put({ ...session, owner: reservation });
-      else if (isOrderly) this.#life.release(session, moment);
+      else if (isOrderly) this.#life.interrupt(session, moment);
       else this.#life.lose(session, "disconnection", moment);
     }
     return numbers.length;

@@ -16,6 +16,7 @@ import type { TableSlots, TieVisitor } from "../row-slots.ts";
 import type { RunLayer } from "../sessions/session-read.ts";
 import { fenced, noSession } from "../sessions/session-errors.ts";
 import type { HeldId, SessionId } from "../sessions/session-id.ts";
+import type { SessionLifecycle } from "../sessions/session-lifecycle.ts";
 import type { SessionRow } from "../sessions/session-row.ts";
 import type { SessionMachine } from "../sessions/sessions.ts";
 import { CarriedParts, carriedPartLayout } from "./carried-parts.ts";
@@ -65,6 +66,7 @@ export class WorkflowMachine implements TimedMachine, RunLayer {
   readonly histories: KeptHistories;
   readonly #tables: RunTables;
   readonly #life: RunLifecycle;
+  readonly #sessionLife: SessionLifecycle;
 
   constructor(state: State, sessionMachine: SessionMachine) {
     const { tables: sessions, life } = sessionMachine.addLayer(this);
@@ -94,6 +96,7 @@ export class WorkflowMachine implements TimedMachine, RunLayer {
       offloaded: new OffloadedRows(state),
       offloadQueue: new OffloadQueue(state),
     };
+    this.#sessionLife = life;
     this.#life = new RunLifecycle(this.#tables, life);
     this.histories = this.#life.ends.histories;
     this.reads = new RunReads(this.#tables, this.#life.turns);
@@ -150,11 +153,11 @@ export class WorkflowMachine implements TimedMachine, RunLayer {
         return this.#turn(operation, moment);
       case operationCodes.workflowCarry: {
         const part = carriedPartLayout.read(operation);
-        const session = this.#heldSession(part);
+        const session = this.#heldSession(part, moment);
         return "code" in session ? session : this.#tables.carried.add(part);
       }
       case operationCodes.workflowEmit:
-        return this.#emit(operation);
+        return this.#emit(operation, moment);
       case operationCodes.workflowStart:
         return this.start(startLayout.read(operation), moment);
       case operationCodes.workflowReceipt:
@@ -356,20 +359,20 @@ export class WorkflowMachine implements TimedMachine, RunLayer {
 
   #turn(operation: OperationReader, moment: Moment): Outcome {
     const held = runTurnLayout.read(operation);
-    const session = this.#heldSession(held);
+    const session = this.#heldSession(held, moment);
     return "code" in session ? session : this.#life.turns.turn(session, held.turn, moment);
   }
 
-  #heldSession(held: HeldId): SessionRow | ErrorOutcome {
+  #heldSession(held: HeldId, moment: Moment): SessionRow | ErrorOutcome {
     const session = this.#sessionOf(held);
     if (session === undefined) return noSession(held.number, held.tag.toString());
-    if (session.state !== "active" || session.epoch !== held.epoch)
-      return fenced(session, held.epoch);
-    return session;
+    return (
+      this.#sessionLife.heldOrResumed(session, held.epoch, moment) ?? fenced(session, held.epoch)
+    );
   }
 
   /** A former worker's epoch no longer matches, so it adds nothing. */
-  #emit(operation: OperationReader): Outcome {
+  #emit(operation: OperationReader, moment: Moment): Outcome {
     const {
       sessions: { rows },
       runs,
@@ -379,7 +382,10 @@ export class WorkflowMachine implements TimedMachine, RunLayer {
     for (const { number, epoch, output: sent } of emitLayout.read(operation)) {
       const session = rows.find(number);
       const isHeld =
-        session !== 0 && rows.state(session) === "active" && rows.epoch(session) === epoch;
+        session !== 0 &&
+        (rows.state(session) === "active"
+          ? rows.epoch(session) === epoch
+          : this.#sessionLife.heldOrResumed(rows.read(session), epoch, moment) !== undefined);
       const run = isHeld ? (runs.outputOwner(number) ?? this.#beginOutput(number)) : undefined;
       if (run === undefined) continue;
       output.add(run, sent);

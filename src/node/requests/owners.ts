@@ -1,9 +1,11 @@
 /** Tracks this node's connections as owners of leases and sessions, and where they hold them. */
 import { assert, must } from "../../base/assert.ts";
+import { maxLevel } from "../../base/feature-level.ts";
 import { limits } from "../../base/limits.ts";
+import type { Clock, Timer } from "../../base/time/clock.ts";
 import { type Owner, isDetached, isReclaiming, ownerText } from "../../machines/owner.ts";
 import type { OutcomeSink } from "../../partition/answer.ts";
-import { closed, disconnected, reserved, stopped } from "../../partition/own-operations.ts";
+import { broken, closed, disconnected, reserved, stopped } from "../../partition/own-operations.ts";
 import type { Notice } from "../../protocol/notice.ts";
 import type { QueueWorker } from "../../protocol/overview.ts";
 import type { PartitionRoute } from "../routing/route.ts";
@@ -20,6 +22,10 @@ export interface ClientFacts {
 export interface OwnerListener {
   /** The client reclaims its work after reconnecting. */
   readonly reclaims?: boolean;
+  /** The connection ends only with the client's process, so that is a death. */
+  readonly isOnThisMachine?: boolean;
+  /** It calls {@link Owners.heardFrom}, so deliveries to it can stop while it is late. */
+  readonly reportsRequests?: boolean;
   /** Whether {@link cutOff} leaves the work of other partitions alone. */
   readonly isInProcess?: boolean;
   /** Must notify the client, and close the owner or give back its work in this partition. */
@@ -28,11 +34,22 @@ export interface OwnerListener {
   describe?(): ClientFacts;
 }
 
+/** A connection that has missed a renewal, and gets no work. */
+interface LateOwner {
+  /** By the monotonic clock. */
+  readonly sinceMs: number;
+  /** Called when it may get work again. */
+  readonly wakes: Set<() => void>;
+  /** Set once it has sent a request. */
+  timer?: Timer;
+}
+
 export class Owners {
   /** Set during shutdown, when a closed connection is not the holder's fault. */
   isStopping = false;
   readonly #self: Omit<Owner, "connection">;
   readonly #routes: readonly PartitionRoute[];
+  readonly #clock: Clock;
   readonly #logTimeMs: () => number;
   #connections = 0;
   /** Maps each connection to the partitions on which it may hold work. */
@@ -45,6 +62,7 @@ export class Owners {
   readonly #takers = new Map<number, { queue: string; sinceMs: number }>();
   /** The connections whose work is reserved when they close. */
   readonly #reconnecting = new Set<number>();
+  readonly #late = new Map<number, LateOwner>();
 
   /**
    * A gateway cannot count the remaining work, so it keeps releasing while the batches are full.
@@ -59,8 +77,10 @@ export class Owners {
   constructor(
     self: Omit<Owner, "connection">,
     routes: readonly PartitionRoute[],
+    clock: Clock,
     logTimeMs: () => number,
   ) {
+    this.#clock = clock;
     this.#logTimeMs = logTimeMs;
     this.#self = self;
     this.#routes = routes;
@@ -109,9 +129,47 @@ export class Owners {
       .map((connection) => ({ node, incarnation, connection }));
   }
 
-  describe({ connection }: Owner): ClientFacts & { readonly sinceMs: number | undefined } {
+  describe({
+    connection,
+  }: Owner): ClientFacts & Record<"sinceMs" | "lateSinceMs", number | undefined> {
     const facts = this.#listeners.get(connection)?.describe?.() ?? { via: "detached" };
-    return { ...facts, sinceMs: this.#takers.get(connection)?.sinceMs };
+    const late = this.#late.get(connection);
+    const lateSinceMs =
+      late === undefined || late.timer !== undefined
+        ? undefined
+        : Math.floor(this.#logTimeMs() - (this.#clock.monotonicMs() - late.sinceMs));
+    return { ...facts, sinceMs: this.#takers.get(connection)?.sinceMs, lateSinceMs };
+  }
+
+  /**
+   * The owner has missed a renewal. It may be blocked, and would then let further work expire too,
+   * or get its own again. Returns for how long it has not answered this, in ms.
+   */
+  noteLate({ connection }: Owner): number {
+    const listener = this.#listeners.get(connection);
+    if (listener?.reportsRequests !== true) return 0;
+    const nowMs = this.#clock.monotonicMs();
+    const known = this.#late.get(connection);
+    if (known !== undefined && known.timer === undefined) return nowMs - known.sinceMs;
+    known?.timer?.cancel();
+    this.#late.set(connection, { sinceMs: nowMs, wakes: known?.wakes ?? new Set() });
+    listener.notice?.({ type: "late" });
+    return 0;
+  }
+
+  /** The owner's client has sent a request. */
+  heardFrom({ connection }: Owner): void {
+    const late = this.#late.size === 0 ? undefined : this.#late.get(connection);
+    if (late === undefined) return;
+    late.timer ??= this.#clock.after(limits.lateResultWaitMs, () => {
+      this.#late.delete(connection);
+      for (const wake of late.wakes) wake();
+    });
+  }
+
+  /** If the owner is late, `wake` is called once it no longer is. */
+  isLate({ connection }: Owner, wake: () => void): boolean {
+    return this.#late.size > 0 && this.#late.get(connection)?.wakes.add(wake) !== undefined;
   }
 
   /** Like {@link describe}, by {@link ownerText}. `undefined` unless it is connected to this node. */
@@ -140,6 +198,8 @@ export class Owners {
     this.#listeners.delete(owner.connection);
     this.#held.delete(owner.connection);
     this.#takers.delete(owner.connection);
+    this.#late.get(owner.connection)?.timer?.cancel();
+    this.#late.delete(owner.connection);
   }
 
   /**
@@ -160,7 +220,8 @@ export class Owners {
   }
 
   deliverNotice(owner: Owner, notice: Notice): void {
-    this.#listeners.get(owner.connection)?.notice?.(notice);
+    if (notice.type === "late") this.noteLate(owner);
+    else this.#listeners.get(owner.connection)?.notice?.(notice);
   }
 
   /** See `PartitionParts.onCutOff`. */
@@ -193,6 +254,12 @@ export class Owners {
     const route = must(this.#routes[partition]);
     if (this.#reconnecting.has(owner.connection)) route.propose(reserved(owner));
     else if (isOrderly || this.isStopping) route.propose(closed(owner));
+    else if (this.#mayReturn(owner) && route.level >= maxLevel) route.propose(broken(owner));
     else route.propose(disconnected(owner));
+  }
+
+  /** Over a network, the end of a connection does not show whether its client has died. */
+  #mayReturn(owner: Owner): boolean {
+    return isReclaiming(owner) && this.#listeners.get(owner.connection)?.isOnThisMachine !== true;
   }
 }

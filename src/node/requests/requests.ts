@@ -105,6 +105,7 @@ export class Requests {
     this.owners = new Owners(
       { node: node.identity.nodeId, incarnation: node.incarnation },
       node.routes,
+      node.clock,
       () => this.logTimeMs,
     );
     const refuses = (): boolean => node.routes.every(({ refusesWrites }) => refusesWrites);
@@ -116,6 +117,7 @@ export class Requests {
       submit: (operation, sink, tag) => this.submitOperation(operation, sink, tag),
       holds: (owner, partition) => this.owners.mayHold(owner, partition),
       notify: (owner, notice) => this.owners.deliverNotice(owner, notice),
+      isLate: (owner, wake) => this.owners.isLate(owner, wake),
       asksForTasks: (owner, queue) => this.owners.asksForTasks(owner, queue),
     });
   }

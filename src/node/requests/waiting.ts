@@ -37,6 +37,8 @@ export interface WaitingParts {
   mayPrefetch?(): boolean;
   /** Set for a cautious subscription. */
   readonly budget?: PrefetchBudget | undefined;
+  /** Whether the consumer must get no work now. If so, `wake` is called when that ends. */
+  isLate?(wake: () => void): boolean;
   /** Asks the consumer to return what it has prefetched. */
   recall?(): void;
   /** Releases an outcome's items after the waiter has left. */
@@ -274,7 +276,7 @@ export class CreditWaiter implements Waiter {
   }
 
   wanted(): number {
-    const wanted = this.#isDone ? 0 : this.#credit - this.#pending;
+    const wanted = this.#isIdle ? 0 : this.#credit - this.#pending;
     const startable = this.startable();
     if (wanted === startable) return wanted;
     if (this.#parts.budget !== undefined) {
@@ -286,8 +288,14 @@ export class CreditWaiter implements Waiter {
   }
 
   startable(): number {
-    return this.#isDone ? 0 : Math.max(0, this.#credit - this.#pending - this.#ahead);
+    return this.#isIdle ? 0 : Math.max(0, this.#credit - this.#pending - this.#ahead);
   }
+
+  get #isIdle(): boolean {
+    return this.#isDone || this.#parts.isLate?.(this.#wake) === true;
+  }
+
+  readonly #wake = (): void => this.credit(0);
 
   operation(count: number): Operation {
     // The prefetched tasks, and the running one for which they wait.

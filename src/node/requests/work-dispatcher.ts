@@ -2,6 +2,7 @@
 import type { Clock } from "../../base/time/clock.ts";
 import { must } from "../../base/assert.ts";
 import { TrubaError } from "../../base/errors.ts";
+import { maxLevel } from "../../base/feature-level.ts";
 import { limits } from "../../base/limits.ts";
 import type { Operation } from "../../machines/operation.ts";
 import { type Outcome, errorOf } from "../../machines/outcome.ts";
@@ -52,6 +53,8 @@ interface TakesParts {
   holds(owner: Owner, partition: number): void;
   asksForTasks(owner: Owner, queue: string): void;
   notify(owner: Owner, notice: Notice): void;
+  /** See `Owners.isLate`. */
+  isLate(owner: Owner, wake: () => void): boolean;
 }
 
 interface TakenWork {
@@ -164,6 +167,7 @@ export class WorkDispatcher {
         operation(count, startable, isCautious ? bytes : undefined),
       mayPrefetch: () => isCautious || route.waiters.work.mayPrefetchNext(queue),
       budget: isCautious ? new PrefetchBudget() : undefined,
+      isLate: (wake) => this.#parts.isLate(owner, wake),
       recall: () => this.#parts.notify(owner, { type: "recalled", queue }),
       giveBack: this.giveBack,
     };
@@ -189,9 +193,15 @@ export class WorkDispatcher {
     const { kinds } = request;
     const parts = this.#sessions({ kinds }, owner);
     // A take may go to any of the partitions.
-    const operation = (count: number): Operation =>
-      takeOperation({ kinds, count }, { owner, isolates: request.isolates === true });
-    return this.#subscribe({ ...parts, operation }, request, {
+    const operation = (count: number): Operation => {
+      const confirms = request.confirms === true && parts.routes.every(isUpgraded);
+      return takeOperation(
+        { kinds, count },
+        { owner, isolates: request.isolates === true, confirms },
+      );
+    };
+    const isLate: WaitingParts["isLate"] = (wake) => this.#parts.isLate(owner, wake);
+    return this.#subscribe({ ...parts, operation, isLate }, request, {
       items: (outcome) => {
         if (outcome.kind === "sessions") sink.items(outcome.sessions);
       },
@@ -213,7 +223,7 @@ export class WorkDispatcher {
   #queue(
     request: RequestOf<"queue.pop">,
     owner: Owner,
-    demand: Pick<TaskDemand, "name" | "isolates" | "detached"> = {},
+    demand: Pick<TaskDemand, "name" | "isolates" | "confirms" | "detached"> = {},
   ): { route: PartitionRoute; operation: WaitingParts["operation"]; asked: Operation } {
     const asked = operationOf({ verb: "queue.pop", request }, { owner, tag: "" });
     const route = this.#routeOf(asked.slot);
@@ -222,7 +232,8 @@ export class WorkDispatcher {
     const isolates = demand.isolates === true;
     const { queue, leaseMs = 0 } = request;
     const operation: WaitingParts["operation"] = (count, startable, cautiousBytes) => {
-      const pop = { queue, leaseMs, count, worker, isolates, outlastsOwner };
+      const confirms = demand.confirms === true && isUpgraded(route);
+      const pop = { queue, leaseMs, count, worker, isolates, confirms, outlastsOwner };
       return popOperation(pop, owner, startable, cautiousBytes);
     };
     return { route, operation, asked };
@@ -328,6 +339,11 @@ export class WorkDispatcher {
 /** Whether the local replica lacks the queue. For a forwarded partition, a hint reports that. */
 function isMissing({ local }: PartitionRoute, queue: string): boolean {
   return queue !== "default" && local?.stack.queues.has(queue) === false;
+}
+
+/** The pops and takes of waiters do not pass admission, which checks the level of other writes. */
+function isUpgraded({ level }: PartitionRoute): boolean {
+  return level >= maxLevel;
 }
 
 function checkName(name = ""): void {

@@ -267,6 +267,9 @@ const notes = {
 const dueAtMs = moment("when the task's delay or lease ends, or 0 if it has neither");
 const expiresAtMs = moment("when the task expires, or 0 if it never does");
 
+export const confirmsHelp =
+  "work that a loss would make dead is provisional, and has awaitsBegin; the worker sends begin before it starts";
+
 export const detachedHelp =
   "if the connection ends, its tasks stay leased until they are settled or their leases end";
 
@@ -293,6 +296,10 @@ export const deliveredTask = object({
   provisional: flag(
     "true if losing this delivery does not count. With alone, send an extend with begin before starting it",
   ).optional(),
+  once: flag(
+    "true if the task must not start twice; count its delivery if you interrupt it",
+  ).optional(),
+  awaitsBegin: flag("true if you must send an extend with begin before starting it").optional(),
 });
 
 const listed = {

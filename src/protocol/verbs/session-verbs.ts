@@ -113,6 +113,8 @@ const extras = {
   maxBytes: count("for a run: the maximum size of its history in bytes").optional(),
   alone,
   provisional,
+  once: flag("true if it must not start twice; count its delivery if you interrupt it").optional(),
+  awaitsBegin: flag("true if you must send a touch with begin before starting it").optional(),
 };
 const ofKind = kind.guard("KIND", "fail unless the session has this kind");
 

@@ -1,6 +1,6 @@
 /**
  * Streams tasks or sessions as server-sent events. Each stream has its own owner, so its deliveries
- * are released as soon as the client disconnects.
+ * are released or reserved as soon as the client disconnects.
  *
  * The client's credit passes to the node one window at a time, and only while the client reads. So
  * a stream keeps at most one window of payloads in memory.
@@ -24,8 +24,10 @@ export interface Subscribed {
   readonly credit: number;
   /** The part of the credit that is for prefetching. */
   readonly ahead?: number | undefined;
-  /** The client reclaims its work, so the work is reserved if the node ends the stream. */
+  /** The client reclaims its work, so the work is reserved if the stream ends. */
   readonly reclaims?: boolean | undefined;
+  /** The client answers the notice `late`. Others may only listen, and would get no more work. */
+  readonly confirms?: boolean | undefined;
   readonly from?: Omit<ClientFacts, "via">;
   /** Throws TrubaError. */
   begin(
@@ -117,6 +119,7 @@ class EventSubscription {
     this.#event = subscribed.event;
     this.owner = requests.openOwner({
       reclaims: subscribed.reclaims === true,
+      reportsRequests: subscribed.confirms === true,
       describe: () => ({ via: "http", ...subscribed.from }),
       cutOff: () => this.end(new TrubaError("NOCONNECTION", cutOff)),
       notice: (notice) => output.send("notice", toWire(notice)),
@@ -149,6 +152,7 @@ class EventSubscription {
         "BADVALUE",
         `the credit would be ${credit}; the limit is ${limits.creditMaxCount}`,
       );
+    this.#requests.owners.heardFrom(this.owner);
     this.#balance += count;
     this.#ahead = ahead;
     this.#lend();

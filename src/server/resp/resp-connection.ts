@@ -40,6 +40,8 @@ export class RespConnection extends ClientConnection implements RespClient {
   get owner(): Owner {
     this.#owner ??= this.context.node.requests.openOwner({
       reclaims: this.#reclaims,
+      isOnThisMachine: this.context.isOfDirectory,
+      reportsRequests: true,
       cutOff: () => this.destroy(),
       describe: () => ({
         via: "resp",
@@ -79,6 +81,7 @@ export class RespConnection extends ClientConnection implements RespClient {
   }
 
   override data(chunk: Uint8Array): void {
+    if (this.#owner !== undefined) this.context.node.requests.owners.heardFrom(this.#owner);
     super.data(chunk);
     this.decoder.copyUnread();
   }

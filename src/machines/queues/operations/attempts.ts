@@ -8,6 +8,15 @@ import type { QueueState } from "../queue.ts";
 import { limitIn, maxLossesIn } from "../rows/task-profile.ts";
 import { supports } from "../../rule-levels.ts";
 
+export interface DeliveryFlags {
+  last?: true;
+  alone?: true;
+  losses?: number;
+  provisional?: true;
+  once?: true;
+  awaitsBegin?: true;
+}
+
 /** 0 = unlimited. */
 export function maxDeliveriesOf(tables: QueueTables, queue: QueueState, number: number): number {
   return limitIn(tables.overridesOf(number)) ?? queue.rules.maxDeliveries;
@@ -25,19 +34,29 @@ export function survivedLosses(tables: QueueTables, queue: QueueState, number: n
   return Math.max(0, maxLosses - tables.notes.lossesOf(number).losses);
 }
 
+/** Whether the task must not start twice, so that even an orderly stop makes it dead. */
+export function runsOnce(tables: QueueTables, queue: QueueState, number: number): boolean {
+  return (
+    maxDeliveriesOf(tables, queue, number) === 1 &&
+    !maxLossesOf(tables, queue, number) &&
+    supports(tables.context.level(), "singleAttempts")
+  );
+}
+
 /** The warnings for the consumer of a waiting task, or `undefined` if there is none. */
 export function deliveryFlags(
   tables: QueueTables,
   queue: QueueState,
   number: number,
-): { last?: true; alone?: true; losses?: number; provisional?: true } | undefined {
+): DeliveryFlags | undefined {
   const last = survivedFailures(tables, queue, number) === 0;
   const { losses, lossesInRow } = tables.notes.lossesOf(number);
   const alone =
     lossesInRow >= limits.taskLossesBeforeIsolationCount ||
     (losses > 0 && survivedLosses(tables, queue, number) === 0);
   if (!(last || losses > 0) || !supports(tables.context.level(), "taskLosses")) return undefined;
-  if (losses === 0 && !alone) return { last: true };
+  if (losses === 0 && !alone)
+    return runsOnce(tables, queue, number) ? { last: true, once: true } : { last: true };
   return { ...(last && { last }), ...(alone && { alone }), ...(losses > 0 && { losses }) };
 }
 

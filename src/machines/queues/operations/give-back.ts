@@ -9,20 +9,23 @@ import {
   unsettledTask,
   unstoredResult,
   workerLost,
+  workerStopped,
 } from "../../../protocol/reason.ts";
 import type { TaskFailure } from "../../../protocol/results/queue-results.ts";
 import { haveSameFrames } from "../../../protocol/stack.ts";
 import type { TaskReply } from "../../../protocol/workflow-history.ts";
 import { ownedValue } from "../../../values/reference.ts";
 import type { Moment } from "../../machine.ts";
+import { isCrashReservation, isReservation } from "../../owner.ts";
 import { counters } from "../health/counters.ts";
 import { supports } from "../../rule-levels.ts";
-import { hasOnlyOneLoss, maxDeliveriesOf, maxLossesOf } from "./attempts.ts";
+import { hasOnlyOneLoss, maxDeliveriesOf, maxLossesOf, runsOnce } from "./attempts.ts";
 import { dropCopy, keepCopy, removeDeadTask } from "./dead-tasks.ts";
 import { newDeath } from "../rows/delivery-row.ts";
 import { noLosses } from "../rows/note-rows.ts";
 import { spendCredit } from "./failure-credit.ts";
 import { applyKeepRule } from "./kept-tasks.ts";
+import { lapsedDelivery } from "./late-holder.ts";
 import { queuedTask } from "./key-rules.ts";
 import { insertQueue } from "./queue-admin.ts";
 import { defaultRules, fittedPriority } from "../rows/queue-rules.ts";
@@ -58,7 +61,7 @@ export interface GiveBackOptions {
   readonly cause?: string;
 }
 
-export const leaseEnded: GiveBackOptions = {
+const leaseEnded: GiveBackOptions = {
   delayMs: 0,
   uncounted: false,
   cause: leaseExpired,
@@ -68,6 +71,7 @@ export const holderDisconnected: GiveBackOptions = {
   ...leaseEnded,
   cause: "the holder's connection ended",
 };
+const interrupted: GiveBackOptions = { ...leaseEnded, cause: workerStopped };
 
 const droppedAfterPurge = {
   what: "is dropped after a purge",
@@ -89,9 +93,15 @@ export function giveBack(
     return;
   }
   const lease = tables.deliveries.leaseAt(tables.deliveries.find(number));
-  const isExcused = tables.notes.maybeEndProvisional(number, lease) && end.cause !== undefined;
-  // A suspect that has not begun cannot have crashed its worker. A first repeat may have.
-  const given = isExcused && !hasOnlyOneLoss(tables, number) ? notHandled : end;
+  const isProvisional = tables.notes.maybeEndProvisional(number, lease);
+  const isExcused = isProvisional && end.cause !== undefined;
+  let given = end;
+  // A task that has not begun cannot have crashed its worker. A first repeat may have.
+  if (isExcused && !hasOnlyOneLoss(tables, number)) given = notHandled;
+  else if (end === notHandled && !isProvisional && runsOnce(tables, queue, number))
+    given = interrupted;
+  const lapsed =
+    mayResume(tables, number, end) && lapsedDelivery(tables, number, end === leaseEnded);
   const asked = countLoss(tables, queue, number, given, isExcused);
   const { replies } = tables;
   const isOfRun = replies.has(number) && supports(tables.context.level(), "taskStops");
@@ -163,7 +173,33 @@ export function giveBack(
   else {
     tables.meter.ready(queue, number);
     tables.deliveries.putWaiting(number, deliveries);
+    if (lapsed === false || (isProvisional && given === notHandled)) return;
+    const expiries = end === leaseEnded ? tables.notes.expiriesOf(number) + 1 : undefined;
+    tables.notes.set(number, { lapsed, ...present({ expiries }) });
   }
+}
+
+/** Whether the holder may still be working. One that has closed its connection is not. */
+function mayResume(
+  { deliveries, context }: QueueTables,
+  number: number,
+  end: GiveBackOptions,
+): boolean {
+  if (!supports(context.level(), "lateResults")) return false;
+  if (end !== notHandled) return end.cause !== undefined;
+  const delivery = deliveries.find(number);
+  return deliveries.isHeld(delivery) && isReservation(deliveries.ownerAt(delivery));
+}
+
+/** Ends a delivery whose lease has expired. */
+export function expireLease(tables: QueueTables, moment: Moment, number: number): void {
+  const { deliveries, context } = tables;
+  const delivery = deliveries.find(number);
+  if (!deliveries.isHeld(delivery) || !supports(context.level(), "lateResults"))
+    return giveBack(tables, moment, number, leaseEnded);
+  const owner = deliveries.ownerAt(delivery);
+  context.notices.add(owner, { type: "late" });
+  giveBack(tables, moment, number, isCrashReservation(owner) ? holderDisconnected : leaseEnded);
 }
 
 /** Updates the task's losses, and returns what `maxLosses` makes of this end of its delivery. */

@@ -2,6 +2,7 @@
 import { must } from "../../../base/assert.ts";
 import { limits } from "../../../base/limits.ts";
 import type { DeliveredTask } from "../../../protocol/verbs/requests.ts";
+import { doubledLeaseMs } from "../../lease-length.ts";
 import type { Moment } from "../../machine.ts";
 import type { OperationReader } from "../../operation.ts";
 import { type Owner, readOwner } from "../../owner.ts";
@@ -19,7 +20,7 @@ import { endTask, expired } from "./task-end.ts";
 interface LeaseTerms {
   readonly lease: number;
   readonly leaseMs: number;
-  readonly leaseEndsAtMs: number;
+  readonly nowMs: number;
   readonly owner: Owner;
   readonly origin: LeaseOrigin | undefined;
 }
@@ -30,6 +31,9 @@ export const popNamed = 0x8000;
 export const popIsolates = 0x4000;
 /** Added to the count if the leases outlast their owner. */
 export const popOutlasts = 0x2000;
+/** Added to the count if a task that a loss would make dead is provisional until it begins. */
+export const popConfirms = 0x1000;
+const popFlags = popNamed | popIsolates | popOutlasts | popConfirms;
 
 /**
  * Body: name, u16 count, f64 lease ms (0 = the queue's default), owner, [u16 number of tasks that
@@ -44,18 +48,17 @@ export function popTasks(
   const queue = queueFor(tables, moment, readName(operation));
   if ("kind" in queue) return queue;
   const asked = operation.u16();
-  const count = Math.min(asked & ~(popNamed | popIsolates | popOutlasts), tables.allowance(queue));
+  const count = Math.min(asked & ~popFlags, tables.allowance(queue));
   const leaseMs = operation.f64();
   const owner = readOwner(operation);
   const worker = (asked & popNamed) === 0 ? undefined : operation.bytes(operation.u16());
   const startable = operation.at < operation.end ? operation.u16() : count;
   const cautiousBytes = operation.at < operation.end ? operation.u32() : undefined;
   const tasks: DeliveredTask[] = [];
-  const effectiveLeaseMs = leaseMs === 0 ? queue.rules.leaseMs : leaseMs;
   const terms = {
     lease: moment.number,
-    leaseMs: effectiveLeaseMs,
-    leaseEndsAtMs: moment.timestamp + effectiveLeaseMs,
+    leaseMs: leaseMs === 0 ? queue.rules.leaseMs : leaseMs,
+    nowMs: moment.timestamp,
     owner,
     origin: supports(tables.context.level(), "leaseOrigins")
       ? { sinceMs: moment.timestamp, worker, outlastsOwner: (asked & popOutlasts) !== 0 }
@@ -84,7 +87,8 @@ export function popTasks(
       if (!isAllowed) break;
     }
     openBundle(tables, number);
-    const flags = deliveryFlags(tables, queue, number);
+    let flags = deliveryFlags(tables, queue, number);
+    const awaitsBegin = (asked & popConfirms) !== 0 && survivedLosses(tables, queue, number) === 0;
     // A new operation number places the group after all tasks that are currently waiting.
     if (queue.rules.groupConcurrency !== null && tables.tasks.isGrouped(task))
       tables.turns.put(task, ++moment.number);
@@ -93,10 +97,10 @@ export function popTasks(
     if (expiry !== 0 && supports(tables.context.level(), "recalls"))
       Object.assign(delivered, { expiresAtMs: expiry });
     if (flags?.alone === true && (asked & popIsolates) !== 0) {
-      tables.notes.set(number, { provisionalLease: terms.lease });
       flags.provisional = true;
       if (hasOnlyOneLoss(tables, number)) delete flags.alone;
-    }
+    } else if (awaitsBegin) flags = { ...flags, provisional: true, awaitsBegin };
+    if (flags?.provisional) tables.notes.set(number, { provisionalLease: terms.lease });
     tasks.push(flags === undefined ? delivered : Object.assign(delivered, flags));
     if (queue.rules.keepValues) tables.notes.setStart(number, moment.timestamp);
   }
@@ -153,8 +157,10 @@ function leaseTask(
   tables: QueueTables,
   number: number,
   task: number,
-  { lease, leaseMs, leaseEndsAtMs, owner, origin }: LeaseTerms,
+  { lease, leaseMs: askedMs, nowMs, owner, origin }: LeaseTerms,
 ): DeliveredTask {
+  const leaseMs = doubledLeaseMs(askedMs, tables.notes.endLapse(number));
+  const leaseEndsAtMs = nowMs + leaseMs;
   const deliveries = tables.deliveries.deliveriesAt(tables.deliveries.find(number)) + 1;
   tables.deliveries.putLeased(number, deliveries, leaseEndsAtMs, lease, owner, origin);
   const delivered = {

@@ -2,6 +2,7 @@
 import { must } from "../../../base/assert.ts";
 import type { Lease } from "../../../protocol/verbs/requests.ts";
 import { f64, list, struct, u16 } from "../../layout.ts";
+import { doubledLeaseMs } from "../../lease-length.ts";
 import type { Moment } from "../../machine.ts";
 import { type OperationReader, operationCodes } from "../../operation.ts";
 import {
@@ -11,9 +12,9 @@ import {
   errorOutcome,
 } from "../../outcome.ts";
 import { type Owner, readOwner } from "../../owner.ts";
-import { leased } from "../rows/delivery-row.ts";
 import { earnCredit } from "./failure-credit.ts";
 import { giveBack } from "./give-back.ts";
+import { heldDelivery, heldOrResumed } from "./late-holder.ts";
 import { type NameRange, isMissingDefault, nameText, noQueue, readName } from "./queue-admin.ts";
 import { wasPurged } from "./recall.ts";
 import type { QueueTables } from "../queue-tables.ts";
@@ -73,7 +74,9 @@ export function settleTasks(
   const count = operation.u16();
   const begins = code === operationCodes.queueExtend && operation.at + count * 16 < operation.end;
   const hasResult = code === operationCodes.queueResult || code === operationCodes.queueResults;
-  const earnsCredit = tables.breakers.count > 0 && (code === operationCodes.queueAck || hasResult);
+  const succeeds = code === operationCodes.queueAck || hasResult;
+  const earnsCredit = tables.breakers.count > 0 && succeeds;
+  const endsDelivery = succeeds || options !== undefined;
   const lost: number[] = [];
   // A notice does not reach a holder that has no connection.
   const reportsStops = tables.replies.stopDeadlines.size > 0 && code !== operationCodes.queueCheck;
@@ -84,7 +87,7 @@ export function settleTasks(
     if (code === operationCodes.queueResults) detail = operation.bytes(operation.u32());
     const task = tables.tasks.find(number);
     const isOwn = task !== 0 && tables.tasks.queueOf(task) === queue?.number;
-    const delivery = isOwn ? heldDelivery(tables, number, lease) : 0;
+    const delivery = isOwn ? heldOrResumed(tables, moment, number, lease, endsDelivery) : 0;
     if (delivery !== 0 && earnsCredit) earnCredit(tables, must(queue), number);
     if (delivery !== 0 && begins) tables.notes.maybeEndProvisional(number, lease);
     if (delivery === 0) lost.push(number);
@@ -93,9 +96,11 @@ export function settleTasks(
       dropTask(tables, moment, number, purged);
     else if (options !== undefined)
       giveBack(tables, moment, number, withBackoff(tables, moment, number, options));
-    else if (code === operationCodes.queueExtend)
-      tables.deliveries.putExtended(delivery, leaseEndsAtMs);
-    else if (owner !== undefined) tables.deliveries.putOwner(delivery, owner);
+    else if (code === operationCodes.queueExtend) {
+      const expiries = leaseMs === 0 ? tables.notes.expiriesOf(number) : 0;
+      const lengthMs = doubledLeaseMs(leaseEndsAtMs - moment.timestamp, expiries);
+      tables.deliveries.putExtended(delivery, moment.timestamp + lengthMs);
+    } else if (owner !== undefined) tables.deliveries.putOwner(delivery, owner);
     else if (hasResult) endTask(tables, moment, number, { type: "done", detail });
     else if (detail !== undefined) {
       tables.meter.progressed(must(queue));
@@ -161,12 +166,4 @@ function readNack(operation: OperationReader): Nack {
     stack: text(nackStack),
     traits: text(nackTraits),
   };
-}
-
-/** Returns the task's delivery row if the task is currently held under this lease, otherwise 0. */
-export function heldDelivery({ deliveries }: QueueTables, number: number, lease: number): number {
-  const delivery = deliveries.find(number);
-  if (delivery === 0 || deliveries.stateAt(delivery) !== leased) return 0;
-  if (deliveries.leaseAt(delivery) !== lease) return 0;
-  return delivery;
 }

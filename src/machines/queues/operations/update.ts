@@ -5,9 +5,10 @@ import type { OperationReader } from "../../operation.ts";
 import { type ErrorOutcome, type QueueOutcome, errorOutcome } from "../../outcome.ts";
 import type { QueueTables } from "../queue-tables.ts";
 import { withMetadata } from "../rows/task-profile.ts";
+import { heldOrResumed } from "./late-holder.ts";
 import { payloadError } from "./push.ts";
 import { queueFor, readName } from "./queue-admin.ts";
-import { heldDelivery, leaseLostText } from "./settle.ts";
+import { leaseLostText } from "./settle.ts";
 
 export const updatesMetadata = 1;
 export const updatesPayload = 2;
@@ -29,7 +30,7 @@ export function updateTask(
   );
   const task = tasks.find(number);
   const isOwn = task !== 0 && tasks.queueOf(task) === queue.number;
-  if (!isOwn || heldDelivery(tables, number, lease) === 0)
+  if (!isOwn || heldOrResumed(tables, moment, number, lease, false) === 0)
     return errorOutcome("LEASELOST", leaseLostText(number));
   const refused = payload && payloadError(queue, payload.length);
   if (refused !== undefined) return refused;

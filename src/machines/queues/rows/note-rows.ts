@@ -11,8 +11,10 @@ import type { State } from "../../../state/state.ts";
 import { FailureRows } from "../../failures/failure-rows.ts";
 import type { MachineContext } from "../../notices.ts";
 import { NumberedRows } from "../../numbered-rows.ts";
+import type { Owner } from "../../owner.ts";
 import { type SlotByNumber, type TableSlots, slotsByKey } from "../../row-slots.ts";
 import { supports } from "../../rule-levels.ts";
+import type { LeaseOrigin } from "./delivery-row.ts";
 
 const tableId = 13;
 const failureTableIds = { rows: 51, samples: 52 };
@@ -26,11 +28,23 @@ interface Losses {
 
 export const noLosses: Losses = { losses: 0, lossesInRow: 0 };
 
+/** What a late holder needs to resume its delivery. See `late-holder.ts`. */
+export interface LapsedDelivery {
+  readonly lease: number;
+  readonly deliveries: number;
+  readonly owner: Owner;
+  readonly origin: (Omit<LeaseOrigin, "worker"> & { worker: string | undefined }) | undefined;
+  readonly before: Losses;
+}
+
 export interface TaskNotes extends Partial<Losses> {
   readonly failures?: readonly TaskFailure[];
   readonly progress?: string;
-  /** The lease of a delivery whose loss uses no attempt: a first repeat, or a waiting suspect. */
+  /** The lease of a delivery whose loss uses no attempt: a first repeat, or one that has not begun. */
   readonly provisionalLease?: number;
+  /** How many of its leases have expired. See `lease-length.ts`. */
+  readonly expiries?: number;
+  readonly lapsed?: LapsedDelivery | undefined;
   /** When the last delivery began. Only queues with `keepValues` record it. */
   readonly startedAtMs?: number;
 }
@@ -58,10 +72,26 @@ export class NoteRows {
     return notes?.losses === undefined ? noLosses : (notes as Losses);
   }
 
+  /** With {@link noLosses}, the task also loses its expiries and its lapsed delivery. */
   setLosses(number: number, counts: Losses): void {
-    const { losses, lossesInRow: _, ...others } = this.#read(number) ?? {};
-    if (counts.losses > 0) this.#write(number, { ...others, ...counts });
-    else if (losses !== undefined) this.#write(number, others);
+    if (counts.losses > 0) return this.set(number, counts);
+    const { losses, lossesInRow: _, expiries, lapsed, ...others } = this.#read(number) ?? {};
+    if ((losses ?? expiries ?? lapsed) !== undefined) this.#write(number, others);
+  }
+
+  expiriesOf(number: number): number {
+    return this.#read(number)?.expiries ?? 0;
+  }
+
+  lapsedOf(number: number): LapsedDelivery | undefined {
+    return this.#read(number)?.lapsed;
+  }
+
+  /** Call it when the task is delivered again. Returns how many of its leases have expired. */
+  endLapse(number: number): number {
+    const notes = this.#read(number);
+    if (notes?.lapsed !== undefined) this.#write(number, without(notes, "lapsed"));
+    return notes?.expiries ?? 0;
   }
 
   /** Returns whether the delivery with this lease was provisional. */
@@ -123,9 +153,10 @@ export class NoteRows {
       failures,
       progress,
       startedAtMs,
-      losses,
-      lossesInRow,
+      ...(losses !== 0 && { losses, lossesInRow }),
       provisionalLease,
+      expiries: notes.expiries,
+      lapsed: notes.lapsed,
     });
     if (json === "{}") this.#rows.maybeRemove(number);
     else this.#rows.put(number, Buffer.from(json));

@@ -3,7 +3,7 @@ import { must } from "../../../base/assert.ts";
 import { limits } from "../../../base/limits.ts";
 import type { Requests } from "../../../node/requests/requests.ts";
 import { type ValuesOf, count, flag, text } from "../../../protocol/verbs/field.ts";
-import { cautiousHelp, detachedHelp } from "../../../protocol/verbs/queue-fields.ts";
+import { cautiousHelp, confirmsHelp, detachedHelp } from "../../../protocol/verbs/queue-fields.ts";
 import { verbs } from "../../../protocol/verbs/verbs.ts";
 import { requestOf } from "../json-request.ts";
 import { Refusal } from "../problem.ts";
@@ -30,11 +30,15 @@ const ahead = count("part of the credit reserved for prefetching; only first del
 }).optional();
 
 const reclaims = flag(
-  "if the node stops or dies, reserve held items for the client to reclaim",
+  "if the stream breaks, or the node stops or dies, reserve held items for the client to reclaim",
 ).optional();
 
 const isolates = flag(
   "deliver work that must run alone provisionally; the worker then sends begin before it starts",
+).optional();
+
+const confirms = flag(
+  `${confirmsHelp}. After the notice late, the stream delivers nothing until it gets a request for credit`,
 ).optional();
 
 const reserve = flag(
@@ -59,8 +63,24 @@ const { leaseMs } = verbs["queue.pop"].request;
 const name = text("a name for the list of the queue's workers").optional();
 const cautious = flag(cautiousHelp).optional();
 const detached = flag(detachedHelp).optional();
-const taskQuery = { credit, leaseMs, ahead, cautious, reclaims, name, isolates, detached };
-const sessionQuery = { kinds: verbs["session.take"].request.kinds, credit, reclaims, isolates };
+const taskQuery = {
+  credit,
+  leaseMs,
+  ahead,
+  cautious,
+  reclaims,
+  name,
+  isolates,
+  detached,
+  confirms,
+};
+const sessionQuery = {
+  kinds: verbs["session.take"].request.kinds,
+  credit,
+  reclaims,
+  isolates,
+  confirms,
+};
 
 const parameters = {
   id: text("id of the stream", { example: "7f0a4a52-3f70-4d9e-9f5e-0c8f4a1f2b77" }),
@@ -104,6 +124,7 @@ export function subscriptionRoutes(
             credit: query.credit,
             ahead: query.ahead,
             reclaims: query.reclaims,
+            confirms: query.confirms,
             from: { address: call.remoteHost, ...agentFacts(call.headers["user-agent"]) },
             begin: (owner, lent, sink) =>
               takes.tasks(
@@ -112,6 +133,7 @@ export function subscriptionRoutes(
                   leaseMs: query.leaseMs,
                   name: query.name,
                   isolates: query.isolates,
+                  confirms: query.confirms,
                   cautious: query.cautious,
                   detached: query.detached,
                   ...lent,
@@ -143,7 +165,12 @@ export function subscriptionRoutes(
             ...wanted,
             begin: (owner, lent, sink) =>
               takes.sessions(
-                { kinds, credit: lent.credit, isolates: wanted.isolates },
+                {
+                  kinds,
+                  credit: lent.credit,
+                  isolates: wanted.isolates,
+                  confirms: wanted.confirms,
+                },
                 owner,
                 sink,
               ),
@@ -184,7 +211,7 @@ function controlRoutes(requests: Requests, subscriptions: EventSubscriptions): r
       parameters,
       body: {
         json: {
-          count: count("credit to add; may be 0 only with ahead", {
+          count: count("credit to add", {
             max: limits.creditMaxCount,
             example: 10,
           }),
@@ -196,8 +223,6 @@ function controlRoutes(requests: Requests, subscriptions: EventSubscriptions): r
       errors: ["NOSUBSCRIPTION"],
       handle: (call) => {
         const more = call.json as { count: number; ahead?: number };
-        if (more.count === 0 && more.ahead === undefined)
-          throw new Refusal("BADVALUE", "count is 0; without ahead it must be at least 1");
         const id = must(call.parameters["id"]);
         return jsonAnswer({ credit: subscriptions.credit(id, more.count, more.ahead) });
       },

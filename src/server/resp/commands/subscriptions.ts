@@ -1,6 +1,6 @@
 /** Subscription commands. Tasks and sessions are pushed over RESP3 while the client has credit. */
 import { TrubaError } from "../../../base/errors.ts";
-import { cautiousHelp, detachedHelp } from "../../../protocol/verbs/queue-fields.ts";
+import { cautiousHelp, confirmsHelp, detachedHelp } from "../../../protocol/verbs/queue-fields.ts";
 import { limits } from "../../../base/limits.ts";
 import { errorOutcome, outcomeOf } from "../../../machines/outcome.ts";
 import { detached } from "../../../machines/owner.ts";
@@ -43,6 +43,13 @@ const isolatesField: VerbField = {
   type: "flag",
   word: "ISOLATES",
   help: "deliver work that must run alone provisionally; the worker then sends BEGIN before it starts",
+};
+
+const confirmsField: VerbField = {
+  name: "confirms",
+  type: "flag",
+  word: "CONFIRMS",
+  help: confirmsHelp,
 };
 
 const idField: VerbField = {
@@ -177,7 +184,7 @@ const notices: ControlCommand = {
   arity: 1,
   usage: "",
   arguments: [],
-  help: "Enable notifications about the tasks and sessions that this connection holds: `>2 truba.notice notice`, of type cancelled, stopping, recalled, removed or signalled. At shutdown the node finally pushes `>1 truba.closing` if it executed none of the unanswered requests. RESP3 only.",
+  help: "Enable notifications about the tasks and sessions that this connection holds: `>2 truba.notice notice`, of type cancelled, stopping, recalled, removed, signalled or late. At shutdown the node finally pushes `>1 truba.closing` if it executed none of the unanswered requests. RESP3 only.",
   keys: [0, 0, 0],
   control(_call, client) {
     client.getsNotices = true;
@@ -189,7 +196,7 @@ const reclaims: ControlCommand = {
   ...notices,
   name: "SUBSCRIPTION.RECLAIMS",
   since: "0.6.0",
-  help: `Announce that this client reclaims its work after reconnecting. If the node stops or dies, the work is then reserved for ${limits.reclaimGraceMs / 1_000} s; see QUEUE.RECLAIM and SESSION.RECLAIM. Send it before taking work.`,
+  help: `Announce that this client reclaims its work after reconnecting. If the connection breaks, or the node stops or dies, the work is then reserved for ${limits.reclaimGraceMs / 1_000} s; see QUEUE.RECLAIM and SESSION.RECLAIM. Send it before taking work.`,
   control(_call, client) {
     const text = "this connection has already asked for work; send SUBSCRIPTION.RECLAIMS first";
     if (client.maybeEnableReclaims()) client.answer((reply) => reply.ok());
@@ -239,6 +246,7 @@ export const subscriptionCommands: readonly Command[] = [
       },
       isolatesField,
       { name: "detached", type: "flag", word: "DETACHED", help: detachedHelp },
+      confirmsField,
     ],
     help: "Subscribe to a queue. Leased tasks are pushed as `>3 truba.tasks id tasks`; the last push is `>4 truba.ended id code text`. RESP3 only.",
     keys: [1, 1, 1],
@@ -251,8 +259,12 @@ export const subscriptionCommands: readonly Command[] = [
       const cautious = parsed["cautious"] === true;
       const name = parsed["name"] === undefined ? undefined : textIn(parsed, "name");
       const isolates = parsed["isolates"] === true;
+      const flags = {
+        confirms: parsed["confirms"] === true,
+        detached: parsed["detached"] === true,
+      };
       return context.node.requests.takes.tasks(
-        { ...request, isolates, ahead, cautious, name, detached: parsed["detached"] === true },
+        { ...request, isolates, ahead, cautious, name, ...flags },
         owner,
         sink,
       );
@@ -264,6 +276,7 @@ export const subscriptionCommands: readonly Command[] = [
       { name: "kinds", type: "kinds", help: "comma-separated session kinds" },
       creditField,
       isolatesField,
+      confirmsField,
     ],
     help: "Subscribe to due sessions as their handler. They are pushed as `>3 truba.sessions id sessions`; the last push is `>4 truba.ended id code text`. RESP3 only.",
     keys: [0, 0, 0],
@@ -274,6 +287,7 @@ export const subscriptionCommands: readonly Command[] = [
         kinds: kindsIn(parsed),
         credit: count,
         isolates: parsed["isolates"] === true,
+        confirms: parsed["confirms"] === true,
       };
       return context.node.requests.takes.sessions(request, owner, sink);
     },
