@@ -3,6 +3,7 @@ import { offAbort, onAbort } from "../base/abort.ts";
 import type { Clock, Timer } from "../base/time/clock.ts";
 import { limits } from "../base/limits.ts";
 import type { Placed, PlacedSet } from "../base/placed-set.ts";
+import { handlerTimeoutText } from "../protocol/reason.ts";
 import { TimeoutError } from "./workflows/errors.ts";
 
 /** The second argument of a handler. */
@@ -19,7 +20,7 @@ export interface Abortable {
 /** The abort reason for a handler that took too long. */
 export class HandlerTimeout extends TimeoutError {
   constructor(timeoutMs: number) {
-    super(`the handler took longer than ${timeoutMs} ms`);
+    super(handlerTimeoutText(timeoutMs));
   }
 }
 
@@ -115,4 +116,10 @@ export class Attempt implements HandlerContext, Placed {
     this.interrupt(new HandlerTimeout(timeoutMs));
     this.#timer = watch && this.#clock.after(limits.timeoutGraceMs, () => watch.overdue());
   }
+}
+
+/** The time until a monotonic deadline: at least 1 ms, or `undefined` if there is none. */
+export function timeLeftMs(clock: Clock, deadlineMs: number): number | undefined {
+  if (deadlineMs === Infinity) return undefined;
+  return Math.max(1, Math.ceil(deadlineMs - clock.monotonicMs()));
 }

@@ -205,7 +205,7 @@ export class Group {
   ): void {
     const { held, keeper } = Task.partsOf(task);
     // Encoding a result runs the application's code, which may have settled the task.
-    held.mustBeHeld(keeper.queue);
+    keeper.mustBeHeld(held);
     this.#record({
       verb,
       request,
@@ -219,6 +219,7 @@ export class Group {
         keeper.endWait(held);
         held.leaveGroup();
         if (code === "LEASELOST") keeper.lose(held, error);
+        else if (held.fate === "held" && held.use === "taken") keeper.releaseUnsettled(held, error);
       },
     });
     held.joinGroup();
@@ -300,7 +301,7 @@ function slotsOf(recorded: readonly RecordedOperation[]): number[] {
 /** Throws TrubaError LEASELOST unless the task is held. */
 function leasesOf(task: Task<unknown>): RequestOf<"queue.check"> {
   const { held, keeper } = Task.partsOf(task);
-  held.mustBeHeld(keeper.queue);
+  keeper.mustBeHeld(held);
   return { queue: keeper.queue, leases: [{ task: held.task, lease: held.lease }] };
 }
 

@@ -36,6 +36,7 @@ export abstract class HandlerPool<Subject> implements AsyncDisposable, Running {
   }
 
   protected readonly backoff: Backoff;
+  protected readonly timeoutMs: number | undefined;
   /** Restores the context of the `work` call, since a delivery arrives in an unrelated one. */
   protected readonly inContext: InContext;
   protected readonly isolation: Isolation;
@@ -46,7 +47,6 @@ export abstract class HandlerPool<Subject> implements AsyncDisposable, Running {
   readonly #running: Set<Running>;
   readonly #signal: AbortSignal | undefined;
   readonly #reporter: ErrorReporter<Subject>;
-  readonly #timeoutMs: number | undefined;
   /** Aborted when the worker is closed while handlers are running. */
   readonly #closed = new AbortController();
   /** Aborted when the worker stops taking work. */
@@ -65,7 +65,7 @@ export abstract class HandlerPool<Subject> implements AsyncDisposable, Running {
   readonly #suspensions = new Set<string>();
   #concurrency: number;
   #isTaking = true;
-  /** Set once the timeout of a stop has passed. */
+  /** Set once running handlers were aborted. */
   #isInterrupted = false;
   #failure: Error | undefined;
 
@@ -87,13 +87,13 @@ export abstract class HandlerPool<Subject> implements AsyncDisposable, Running {
     this.#reporter = new ErrorReporter(caller, of, options.onError);
     this.backoff = Backoff.of(caller.random, options.backoff);
     this.#concurrency = atLeastOne(options.concurrency ?? 1, "concurrency");
-    this.#timeoutMs = optionalMs(options.timeout, "timeout");
+    this.timeoutMs = optionalMs(options.timeout, "timeout");
   }
 
   /**
    * Stops taking work and waits for running handlers. The worker then holds nothing. Handlers that
-   * outlast `timeout` are aborted, and their work goes back uncounted. Rejects if an error stopped
-   * the worker.
+   * outlast `timeout` are aborted, and their work goes back uncounted, or is dead if it has only one
+   * attempt. Rejects if an error stopped the worker.
    *
    * It also waits up to 5 s for an absent node, and reports unconfirmed results to `onError`.
    * @example await worker.stop({ timeout: "20s" });
@@ -118,8 +118,8 @@ export abstract class HandlerPool<Subject> implements AsyncDisposable, Running {
   }
 
   /**
-   * Stops immediately and aborts the signals of running handlers. Their work is no longer kept
-   * alive, so another worker gets it even if a handler hangs.
+   * Stops immediately, aborts the signals of running handlers, and returns their work as a `stop`
+   * does after its `timeout`. So another worker gets it even if a handler hangs.
    * @example worker.close();
    */
   close(): void {
@@ -244,7 +244,7 @@ export abstract class HandlerPool<Subject> implements AsyncDisposable, Running {
   }
 
   /** Starts an attempt that aborts when any of `holders` aborts or the worker is closed. */
-  protected attempt(holders: readonly Abortable[], timeoutMs = this.#timeoutMs): Attempt {
+  protected attempt(holders: readonly Abortable[], timeoutMs = this.timeoutMs): Attempt {
     return new Attempt(this.#caller.clock, timeoutMs, [...holders, this.#closed], this.#watch);
   }
 
@@ -313,20 +313,20 @@ export abstract class HandlerPool<Subject> implements AsyncDisposable, Running {
     this.#stopTaking();
     this.stopRenewals();
     this.#closed.abort(reason);
-  }
-
-  #interrupt(timeoutMs: number): void {
     const { attempts } = this.#watch;
     if (attempts.size === 0) return;
-    const text = `the worker of ${this.#member.of} aborts its running handlers, because its stop has taken ${timeoutMs} ms`;
-    const reason = new TrubaError("CLOSED", text);
-    this.warnRarely("stop", text);
     this.#isInterrupted = true;
-    this.#abort(reason);
-    // As at `db.close()`, handlers get one turn to react to their signals.
+    // Handlers get one turn to react to their signals.
     this.#caller.clock.soon(() => {
       for (const attempt of attempts) attempt.interrupt(reason);
     });
+  }
+
+  #interrupt(timeoutMs: number): void {
+    if (this.#watch.attempts.size === 0) return;
+    const text = `the worker of ${this.#member.of} aborts its running handlers, because its stop has taken ${timeoutMs} ms`;
+    this.warnRarely("stop", text);
+    this.#abort(new TrubaError("CLOSED", text));
   }
 
   /** Writes that outlast the wait go on, because the program may keep its database open. */

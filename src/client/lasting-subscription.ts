@@ -172,10 +172,13 @@ export class LastingSubscription<Item> {
     }
     if (this.#open) {
       const waitMs = caller.waitMs(++this.#failures, error);
-      this.#retry = caller.clock.after(waitMs, () => {
-        this.#retry = undefined;
-        this.#flush();
-      });
+      // A result that is being sent again may be late, and counts only if it precedes a delivery.
+      const retry = (this.#retry = caller.clock.after(waitMs, () => {
+        void this.#options.settled().then(() => {
+          if (this.#retry === retry) this.#retry = undefined;
+          this.#flush();
+        });
+      }));
     }
     if (error.code === "NOCONNECTION" && caller.channel.onLoss === undefined)
       this.#options.lost({ reclaim });

@@ -137,7 +137,8 @@ export class Truba implements AsyncDisposable {
       if (loss.failure !== undefined) this.#caller.retryNow();
     });
     channel.onNotice?.((notice) => {
-      if ("queue" in notice) this.#leaseKeepers.find(notice.queue)?.noticed(notice);
+      if (notice.type === "late") this.#renewAll();
+      else if ("queue" in notice) this.#leaseKeepers.find(notice.queue)?.noticed(notice);
       else this.#sessionKeeper.noticed(notice);
     });
   }
@@ -363,6 +364,12 @@ export class Truba implements AsyncDisposable {
   /** Same as {@link close}. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
+  }
+
+  /** The node has missed a renewal. In a shared directory it also asks which work still runs. */
+  #renewAll(): void {
+    this.#caller.channel.nameRunning?.();
+    for (const keeper of [...this.#leaseKeepers.all, this.#sessionKeeper]) keeper.renewAll();
   }
 
   async #close(): Promise<void> {

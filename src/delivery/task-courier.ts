@@ -35,7 +35,8 @@ export class TaskCourier implements Courier<DeliveredTask> {
   async deliver(delivered: DeliveredTask): Promise<void> {
     const keeper = this.#keeper;
     const held = keeper.hold(delivered, undefined);
-    if (keeper.hasExpired(held)) return keeper.refuse(held);
+    held.wasSeen = !keeper.hasExpired(held);
+    if (!held.wasSeen) return keeper.refuse(held);
     held.beginHandler();
     // If the ack or nack fails, the task is redelivered when its lease expires.
     await this.#settle(held, delivered).catch(() => {});

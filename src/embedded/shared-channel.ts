@@ -3,11 +3,13 @@ import { limits } from "../base/limits.ts";
 import { type Clock, delay } from "../base/time/clock.ts";
 import type { ProcessHold } from "../base/time/process-hold.ts";
 import { processLabel } from "../base/process-label.ts";
+import { isEarlierRelease } from "../base/version.ts";
 import { type ClientWorld, isTriedAgain } from "../client/caller.ts";
-import type { CallOptions } from "../protocol/channel.ts";
+import type { CallOptions, RunningWork } from "../protocol/channel.ts";
 import { RespChannel } from "../client/resp/resp-channel.ts";
 import type { SharedFolder } from "../node/shared-folder.ts";
 import { insertIntoInbox } from "../node/database/inbox-insert.ts";
+import { runningWords } from "../protocol/resp/running-work.ts";
 import type { AnyRequest, RequestOf, Verb } from "../protocol/verbs/requests.ts";
 
 export class SharedChannel extends RespChannel {
@@ -19,6 +21,8 @@ export class SharedChannel extends RespChannel {
   readonly #folder: SharedFolder;
   readonly #clock: Clock;
   readonly #hold: ProcessHold;
+  /** The last connection to an owner that is known to accept {@link nameRunning}. */
+  #namingLink: object | undefined;
   readonly #release = (): void => this.#hold.release();
 
   constructor(
@@ -76,6 +80,25 @@ export class SharedChannel extends RespChannel {
     } finally {
       this.#hold.release();
     }
+  }
+
+  /** The owner's own handlers need no names: they block their node too. */
+  get nameRunning(): ((work?: RunningWork) => void) | undefined {
+    return this.#folder.isOwner ? undefined : this.#nameRunning;
+  }
+
+  readonly #nameRunning = (work?: RunningWork): void => {
+    const { link } = this;
+    if (link === undefined) return;
+    if (link !== this.#namingLink && isEarlierRelease(link.nodeVersion ?? "")) return;
+    this.#namingLink = link;
+    link.write(runningWords(work));
+    link.flush();
+  };
+
+  override onTimeJump(listener: () => void): void {
+    super.onTimeJump(listener);
+    this.#folder.timeJumpListeners.push(listener);
   }
 
   explainSilence(): string {

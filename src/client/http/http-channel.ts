@@ -161,6 +161,7 @@ export class HttpChannel implements Channel {
       detached: demand.detached ? "true" : undefined,
       name,
       isolates: demand.isolates ? "true" : undefined,
+      confirms: demand.confirms ? "true" : undefined,
       reclaims: "true",
     });
     const path = `/v1/queues/${encodeURIComponent(queue)}/tasks${query}`;
@@ -180,6 +181,7 @@ export class HttpChannel implements Channel {
       kinds: kinds.join(","),
       credit,
       isolates: demand.isolates ? "true" : undefined,
+      confirms: demand.confirms ? "true" : undefined,
       reclaims: "true",
     });
     return this.#stream(`/v1/sessions/due${query}`, sink, (late) => giveBackSessions(this, late));

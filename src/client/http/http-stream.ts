@@ -180,9 +180,16 @@ export class HttpStream implements Subscription {
     else if (event === "tasks" || event === "sessions") this.#items(itemsFrom(value));
     // Document events need no conversion.
     else if (event === "snapshot" || event === "change") this.#items([value as object]);
-    else if (event === "notice") this.#parts.notice(fromWire(value) as Notice);
+    else if (event === "notice") this.#noticed(fromWire(value) as Notice);
     else if (event === "stopped") this.#onLastItem();
     else if (event === "ended") this.#ended(errorFrom(value, 500));
+  }
+
+  #noticed(notice: Notice): void {
+    this.#parts.notice(notice);
+    // The node delivers nothing until it has heard from this stream's client.
+    if (notice.type === "late")
+      void this.#tell(post(`subscriptions/${this.#id}/credit`, { count: 0 }));
   }
 
   #opened(id: string): void {

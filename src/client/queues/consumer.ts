@@ -96,16 +96,21 @@ export class Consumer<Out, ResultInput = unknown>
    * @example const { value: task } = await consumer.next();
    */
   async next(): Promise<IteratorResult<Task<Out, ResultInput>, undefined>> {
+    const { keeper } = this.#parts;
     const { clock } = this.#parts.caller;
     this.#window?.handlerEnded(clock.monotonicMs() - this.#yieldedAtMs);
     do {
-      // A loop that does not await its acknowledgements must pause too while the node is full.
-      const mayTake = this.#reader.isOpen && this.#reader.feed.waitingForSpace < this.#prefetch;
-      const held = mayTake ? this.#reader.feed.take() : undefined;
+      let held = this.#take();
+      while (held?.awaitsBegin === true) {
+        await keeper.confirmStart(held);
+        if (!this.#reader.isOpen && held.fate === "held") keeper.refuse(held);
+        if (held.fate !== "held") held = this.#take();
+      }
       if (held === undefined) continue;
+      held.wasSeen = true;
       this.#last = held;
       if (this.#window !== undefined) this.#yieldedAtMs = clock.monotonicMs();
-      return { done: false, value: await taskOf(held, this.#parts.keeper, this.#parts) };
+      return { done: false, value: await taskOf(held, keeper, this.#parts) };
     } while (await this.#wait());
     await this[Symbol.asyncDispose]();
     return { done: true, value: undefined };
@@ -132,6 +137,12 @@ export class Consumer<Out, ResultInput = unknown>
   async [Symbol.asyncDispose](): Promise<void> {
     this.close();
     await this.#parts.caller.stopWait.until(this.#reader.feed.givenBack());
+  }
+
+  #take(): HeldTask | undefined {
+    // A loop that does not await its acknowledgements must pause too while the node is full.
+    const mayTake = this.#reader.isOpen && this.#reader.feed.waitingForSpace < this.#prefetch;
+    return mayTake ? this.#reader.feed.take() : undefined;
   }
 
   async #wait(): Promise<boolean> {

@@ -62,6 +62,8 @@ export class HeldTask implements Placed {
   readonly deliveries: number;
   readonly losses: number;
   readonly isLast: boolean;
+  /** It must not start twice, so an interrupted delivery counts. */
+  readonly runsOnce: boolean;
   /** See `isolation.ts`. */
   readonly isSuspect: boolean;
   readonly pushedAtMs: number;
@@ -82,7 +84,15 @@ export class HeldTask implements Placed {
   place = 0;
   /** True while a suspect occupies a handler, and waits to run alone. */
   awaitsTurn = false;
-  /** When its holder received it, by the monotonic clock. */
+  /** True until the node knows that it begins. A loss then uses no attempt. */
+  awaitsBegin: boolean;
+  /** Whether the application has got it. */
+  wasSeen: boolean;
+  /** When its handler times out, by the monotonic clock. Only kept in a shared directory. */
+  timesOutAtMs = Infinity;
+  /** For how long its renewal has been due, not counting stalls of this process. */
+  unrenewedMs = 0;
+  /** When its holder received it or confirmed its start, by the monotonic clock. */
   receivedMs = 0;
   /** The subscription that has delivered it. Its holder may have had several. */
   subscription: { finished(): void; holdAgain(): SendReclaim | undefined } | undefined;
@@ -103,6 +113,7 @@ export class HeldTask implements Placed {
   #heldSince: Loss | undefined;
   #controller: AbortController | undefined;
   #isGone = false;
+  #mayBeLate = false;
 
   constructor(delivered: DeliveredTask, leaseMs: number, holder: TaskHolder | undefined) {
     this.task = delivered.task;
@@ -111,6 +122,9 @@ export class HeldTask implements Placed {
     this.deliveries = delivered.deliveries;
     this.losses = delivered.losses ?? 0;
     this.isLast = delivered.last === true;
+    this.runsOnce = delivered.once === true;
+    this.awaitsBegin = delivered.awaitsBegin === true;
+    this.wasSeen = holder === undefined;
     this.isSuspect = delivered.alone === true && holder?.isolates === true;
     this.pushedAtMs = delivered.pushedAtMs;
     this.expiresAtMs = delivered.expiresAtMs;
@@ -138,14 +152,14 @@ export class HeldTask implements Placed {
     return this.#use;
   }
 
-  /** Whether the application has yet to see it. */
+  /** Whether no handler has taken it yet, so that the node may recall it. */
   get isUnstarted(): boolean {
     return this.#use === "prefetched" || this.awaitsTurn;
   }
 
   /** Whether a detached worker has begun it. The library then never gives it back by itself. */
   get keepsLease(): boolean {
-    return this.holder?.isDetached === true && !this.isUnstarted;
+    return this.holder?.isDetached === true && this.wasSeen;
   }
 
   /** How long a request about it is retried beyond the client's `timeout`. Not after a `pop`. */
@@ -248,7 +262,23 @@ export class HeldTask implements Placed {
   lose(error: Error): void {
     this.#fate = "lost";
     this.#lostBy = error;
+    this.#mayBeLate = false;
     this.#controller?.abort(error);
+  }
+
+  /** Call it after {@link lose}, if only this client's clock says that the lease has ended. */
+  allowLateResult(): void {
+    // A handler that returns after its signal was aborted may have left its work undone.
+    this.#mayBeLate = this.wasSeen && this.attempt === undefined && this.#use !== "running";
+  }
+
+  /** Holds a task again after {@link allowLateResult}, so that the node decides. */
+  maybeRegain(): boolean {
+    if (!this.#mayBeLate) return false;
+    this.#mayBeLate = false;
+    this.#fate = "held";
+    this.#lostBy = undefined;
+    return true;
   }
 
   beginWait(): void {
@@ -294,6 +324,7 @@ export class HeldTask implements Placed {
   resetCountdown(leaseMs: number): void {
     this.#grantedMs = leaseMs;
     this.#seenMs = undefined;
+    this.unrenewedMs = 0;
   }
 
   /**

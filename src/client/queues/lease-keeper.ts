@@ -10,13 +10,14 @@ import { hasCode } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import { PlacedSet } from "../../base/placed-set.ts";
 import type { Notice } from "../../protocol/notice.ts";
-import { reasonOf, unsettledTask, unstoredResult } from "../../protocol/reason.ts";
+import { reasonOf, unsettledTask, unstoredResult, workerStopped } from "../../protocol/reason.ts";
 import type { DeliveredTask, RequestOf } from "../../protocol/verbs/requests.ts";
+import { timeLeftMs } from "../attempt.ts";
 import { type Caller, isDiskFull, isNodeFull, isUnstorable } from "../caller.ts";
 import type { Loss, SendReclaim } from "../../protocol/channel.ts";
 import { Reclaims } from "../reclaims.ts";
 import { HeldTask, leaseLost, leaseOf, type SettledFate, type TaskHolder } from "./held-task.ts";
-import { LeaseRenewal } from "./lease-renewal.ts";
+import { isKept, LeaseRenewal } from "./lease-renewal.ts";
 import { type NackFields, SettlementBatches } from "./settlement-batches.ts";
 import { TaskEnds } from "./task-ends.ts";
 
@@ -48,13 +49,19 @@ export class LeaseKeeper {
       lost: (held, error) => this.lose(held, error),
       stopping: (tasks) => this.#stop(tasks),
       extended: (endsAtMs, leaseMs) => this.#renewal.noteGrant(endsAtMs, leaseMs),
+      ackFailed: (held, error) => {
+        if (!isUnstorable(error)) this.releaseUnsettled(held, error);
+      },
       ackRefused: (held, refusal, repeat) => this.#ackWhenAccepted(held, refusal, repeat),
     });
     this.#renewal = new LeaseRenewal(caller, this.#held, {
       extend: (held) => this.#batches.extend(held, held.leaseMs),
       refuse: (held) => this.refuse(held),
       markDead: (held, error) => this.#drop(held, deadBy(error)),
-      expire: (held) => this.lose(held, leaseLost(queue, held, "its lease expired")),
+      expire: (held) => {
+        this.lose(held, leaseLost(queue, held, "its lease expired"));
+        held.allowLateResult();
+      },
     });
   }
 
@@ -94,6 +101,52 @@ export class LeaseKeeper {
     this.#renewal.checkLeases();
   }
 
+  /** Call when the node has missed a renewal. */
+  renewAll(): void {
+    this.#nameRunning(this.#held);
+    this.checkLeases();
+  }
+
+  /**
+   * Call it before a task starts, until it returns `undefined`. The task may then start in the same
+   * turn if it is still held. Another handler may block during the wait. Never rejects.
+   */
+  confirmStart(held: HeldTask): Promise<void> | undefined {
+    if (held.fate !== "held") return undefined;
+    const { clock, channel } = this.caller;
+    const mayHaveExpired =
+      clock.monotonicMs() - held.receivedMs >= held.leaseMs / 2 &&
+      held.leaseEndsAtMs <= channel.serverNowMs();
+    if (!held.awaitsBegin && !mayHaveExpired) return undefined;
+    held.awaitsBegin = false;
+    return this.#batches.begin(held).then(
+      () => void (held.receivedMs = clock.monotonicMs()),
+      () => void (held.fate === "held" && this.refuse(held)),
+    );
+  }
+
+  /** Call it right before the task's handler, which may block this process. */
+  startHandler(held: HeldTask, timeoutMs = Infinity): void {
+    held.wasSeen = true;
+    if (this.caller.channel.nameRunning === undefined) return;
+    if (timeoutMs < Infinity) held.timesOutAtMs = this.caller.clock.monotonicMs() + timeoutMs;
+    this.#nameRunning([held]);
+  }
+
+  /** Fails a worker's task whose handler has ended, if the write that was to settle it has failed. */
+  releaseUnsettled(held: HeldTask, error: unknown): void {
+    if (held.attempt === undefined || held.keepsLease || this.#isClosing) return;
+    held.drop();
+    this.#untrack(held);
+    this.#nackLater([held], { reason: `its acknowledgement has failed: ${reasonOf(error)}` });
+  }
+
+  /** Throws TrubaError LEASELOST unless the task can be settled. */
+  mustBeHeld(held: HeldTask): void {
+    if (held.maybeRegain()) this.#track(held);
+    held.mustBeHeld(this.queue);
+  }
+
   /** See {@link LeaseRenewal.maybePostpone}. */
   maybePostpone(holder: TaskHolder): boolean {
     return this.#renewal.maybePostpone(holder);
@@ -101,7 +154,7 @@ export class LeaseKeeper {
 
   /** Throws TrubaError LEASELOST if the task is not held; rejects with it if the node says so. */
   ack(held: HeldTask, result?: Uint8Array): Promise<void> {
-    this.#mustBeHeld(held);
+    this.mustBeHeld(held);
     held.settle("acknowledged");
     this.#untrack(held);
     if (result !== undefined) return this.#ackWithResult(held, result);
@@ -111,7 +164,7 @@ export class LeaseKeeper {
 
   /** Throws and rejects like {@link ack}. */
   nack(held: HeldTask, manner: NackFields = {}): Promise<void> {
-    this.#mustBeHeld(held);
+    this.mustBeHeld(held);
     held.settle("given back");
     this.#untrack(held);
     const send = (): Promise<void> => this.#batches.nack(held, manner);
@@ -128,9 +181,9 @@ export class LeaseKeeper {
     this.endWait(held);
   }
 
-  /** Gives a task back uncounted, or marks it dead if its result could not be stored. */
+  /** Gives an interrupted task back, or marks it dead if its result could not be stored. */
   giveBack(held: HeldTask): Promise<void> {
-    const manner = held.unstored === undefined ? { uncounted: true } : deadBy(held.unstored.error);
+    const manner = held.unstored === undefined ? returnOf(held) : deadBy(held.unstored.error);
     if (!this.isReclaiming(held)) return this.nack(held, manner);
     this.#drop(held, manner);
     return Promise.resolve();
@@ -216,13 +269,13 @@ export class LeaseKeeper {
 
   /** Renews the lease. Throws and rejects like {@link ack}. */
   extend(held: HeldTask, leaseMs: number): Promise<void> {
-    this.#mustBeHeld(held);
+    this.mustBeHeld(held);
     return this.#batches.extend(held, leaseMs);
   }
 
   /** Rejects with TrubaError LEASELOST if the task is not held. A full node drops the report. */
   async progress(held: HeldTask, progress: string): Promise<void> {
-    this.#mustBeHeld(held);
+    this.mustBeHeld(held);
     const { task, lease } = held;
     try {
       const request = { queue: this.queue, task, lease, progress };
@@ -243,7 +296,7 @@ export class LeaseKeeper {
     held: HeldTask,
     changes: Pick<RequestOf<"queue.update">, "payload" | "metadata">,
   ): Promise<void> {
-    this.#mustBeHeld(held);
+    this.mustBeHeld(held);
     const request = { queue: this.queue, ...leaseOf(held), ...changes };
     try {
       await this.caller.call("queue.update", request, { extraMs: held.extraRetryMs });
@@ -253,13 +306,13 @@ export class LeaseKeeper {
     }
   }
 
-  /** Returns a task without counting the delivery, or leaves it to a lease that it keeps. */
+  /** Returns a task that has not failed, or leaves it to a lease that it keeps. */
   refuse(held: HeldTask): void {
     if (held.keepsLease) {
       held.drop();
       return this.#untrack(held);
     }
-    this.#drop(held, held.isUnstarted ? { unstarted: true } : { uncounted: true });
+    this.#drop(held, returnOf(held));
   }
 
   lose(held: HeldTask, error: Error): void {
@@ -350,6 +403,7 @@ export class LeaseKeeper {
         send: (options) => send("queue.reclaim", { queue, leases: items.map(leaseOf) }, options),
         answered: ({ lost, stopping }) => {
           this.#stop(stopping);
+          this.#nameRunning(unsettled());
           const gone = unsettled().filter(({ task }) => lost.includes(task));
           end(gone, "it was taken back or cancelled while the connection was lost");
         },
@@ -361,14 +415,8 @@ export class LeaseKeeper {
               unsettled().filter((held) => held.keepsLease),
               send,
             );
-            this.#nackLater(
-              gone.filter((held) => held.isUnstarted),
-              { unstarted: true },
-            );
-            this.#nackLater(
-              gone.filter((held) => !held.isUnstarted),
-              { uncounted: true },
-            );
+            for (const [manner, alike] of Map.groupBy(gone, returnOf))
+              this.#nackLater(alike, manner);
           }
           end(gone, message);
         },
@@ -420,9 +468,16 @@ export class LeaseKeeper {
     }
   }
 
-  #mustBeHeld(held: HeldTask): void {
-    this.#renewal.expireIfCertain(held, this.#batches.readTurnMs());
-    held.mustBeHeld(this.queue);
+  #nameRunning(tasks: Iterable<HeldTask>): void {
+    const { queue, caller } = this;
+    const { nameRunning } = caller.channel;
+    if (nameRunning === undefined) return;
+    for (const held of tasks) {
+      if (!held.wasSeen || !isKept(held)) continue;
+      const { task, lease, leaseMs, timesOutAtMs } = held;
+      const timeoutMs = held.waitsForSpace ? undefined : timeLeftMs(caller.clock, timesOutAtMs);
+      nameRunning({ queue, task, lease, leaseMs, timeoutMs });
+    }
   }
 
   #track(held: HeldTask): void {
@@ -433,6 +488,16 @@ export class LeaseKeeper {
   #untrack(held: HeldTask): void {
     if (this.#held.delete(held)) held.leaveHolder();
   }
+}
+
+const unstarted: NackFields = { unstarted: true };
+const uncounted: NackFields = { uncounted: true };
+const interrupted: NackFields = { reason: workerStopped };
+
+/** How a task goes back that has not failed. */
+function returnOf(held: HeldTask): NackFields {
+  if (!held.wasSeen) return unstarted;
+  return held.runsOnce ? interrupted : uncounted;
 }
 
 function deadBy(error: unknown): NackFields {

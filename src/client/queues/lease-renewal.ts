@@ -6,6 +6,9 @@
  *     prefetched                         1/2           given back uncounted
  *     its result can never be stored     1/4           marked dead
  *     any other                          none          lost
+ *
+ * After a stall or a clock jump the node may still accept an extension. So a running task is lost
+ * only if its extension has also been due for half a lease, in which this process was awake.
  */
 import type { Timer } from "../../base/time/clock.ts";
 import type { Caller } from "../caller.ts";
@@ -67,15 +70,6 @@ export class LeaseRenewal {
   }
 
   /**
-   * If log time is only an estimate, or the node may have stalled too, the node decides instead.
-   */
-  expireIfCertain(held: HeldTask, nowMs: number): void {
-    if (held.fate !== "held" || held.leaseEndsAtMs > nowMs) return;
-    if (!this.#hasStalled() && this.#caller.channel.askTime === undefined)
-      this.#actions.expire(held);
-  }
-
-  /**
    * Returns true if the holder must not start another task yet. Synchronous handlers would
    * otherwise follow each other without a turn of the event loop, so that no acknowledgement is
    * sent in time.
@@ -92,10 +86,6 @@ export class LeaseRenewal {
     return true;
   }
 
-  #hasStalled(): boolean {
-    return this.#caller.stalls.noteCheck(this.#checkDueMs, this.#shortestLeaseMs);
-  }
-
   get #checkEveryMs(): number {
     return Math.min(1_000, Math.max(checkMinMs, this.#shortestLeaseMs / 10));
   }
@@ -105,31 +95,31 @@ export class LeaseRenewal {
     this.#checkDueMs = this.#caller.clock.monotonicMs() + this.#checkEveryMs;
     this.#timer = this.#caller.clock.after(this.#checkEveryMs, () => {
       this.#timer = undefined;
-      this.checkLeases();
+      this.checkLeases(this.#checkEveryMs);
       this.#checkDueMs = Infinity;
       if (this.#held.size === 0) this.#shortestLeaseMs = Infinity;
       this.#scheduleCheck();
     });
   }
 
-  /** Also call it when log time has jumped. */
-  checkLeases(): void {
+  /** Also call it when log time has jumped. `awakeMs` have passed since the last regular check. */
+  checkLeases(awakeMs = 0): void {
     const { channel } = this.#caller;
     const nowMs = channel.serverNowMs();
     const ownMs = this.#caller.clock.monotonicMs();
-    const hasStalled = this.#hasStalled();
+    this.#caller.stalls.noteCheck(this.#checkDueMs, this.#shortestLeaseMs);
     let hasEnded = false;
     for (const held of this.#held) {
       const leftMs = held.leaseEndsAtMs - nowMs;
       // The queue's partition may have another leader, whose time is ahead of the channel's.
       const leastMs = Math.min(leftMs, held.countDown(ownMs));
-      const isRunning = held.use === "running" && held.holder?.renewsLeases !== false;
-      const isKept = isRunning || held.waitsForSpace;
+      const isDue = isKept(held) && leastMs < (held.leaseMs * 2) / 3;
+      if (isDue) held.unrenewedMs += awakeMs;
       if (held.use === "prefetched" && leastMs < held.leaseMs / 2) this.#actions.refuse(held);
-      else if (leftMs <= 0 && !(isKept && hasStalled)) hasEnded = true;
-      else if (held.unstored !== undefined && !isKept && leastMs < held.leaseMs / 4)
+      else if (isLost(held, nowMs)) hasEnded = true;
+      else if (held.unstored !== undefined && !isKept(held) && leastMs < held.leaseMs / 4)
         this.#actions.markDead(held, held.unstored.error);
-      else if (isKept && !held.isRenewing && leastMs < (held.leaseMs * 2) / 3) this.#renew(held);
+      else if (isDue && !held.isRenewing) this.#renew(held);
     }
     if (hasEnded) void this.#dropExpired();
   }
@@ -140,11 +130,8 @@ export class LeaseRenewal {
     this.#isAskingTime = true;
     await this.#caller.channel.askTime?.();
     this.#isAskingTime = false;
-    const hasStalled = this.#hasStalled();
     const nowMs = this.#caller.channel.serverNowMs();
-    for (const held of this.#held)
-      if (held.leaseEndsAtMs <= nowMs && !(hasStalled && held.isRenewing))
-        this.#actions.expire(held);
+    for (const held of this.#held) if (isLost(held, nowMs)) this.#actions.expire(held);
   }
 
   #renew(held: HeldTask): void {
@@ -153,4 +140,13 @@ export class LeaseRenewal {
     const ended = (): void => held.endRenewal();
     this.#actions.extend(held).then(ended, ended);
   }
+}
+
+/** Whether the library extends its lease. */
+export function isKept(held: HeldTask): boolean {
+  return (held.use === "running" && held.holder?.renewsLeases !== false) || held.waitsForSpace;
+}
+
+function isLost(held: HeldTask, nowMs: number): boolean {
+  return held.leaseEndsAtMs <= nowMs && (!isKept(held) || held.unrenewedMs >= held.leaseMs / 2);
 }

@@ -21,6 +21,8 @@ interface SettlementListener {
   /** Their workflow runs are stopping these tasks. */
   stopping(tasks: readonly number[] | undefined): void;
   extended(leaseEndsAtMs: number, leaseMs: number): void;
+  /** The node has refused an acknowledgement for good, but the lease may still hold. */
+  ackFailed(held: HeldTask, error: unknown): void;
   /** A full node has refused an acknowledgement. The returned promise becomes its outcome. */
   ackRefused(held: HeldTask, refusal: unknown, repeat: () => Promise<void>): Promise<void>;
 }
@@ -30,6 +32,7 @@ interface Manner extends NackFields {
   readonly verb: SettleVerb;
   readonly result?: Uint8Array;
   readonly leaseMs?: number;
+  readonly begin?: true;
 }
 
 interface Settlement {
@@ -73,12 +76,6 @@ export class SettlementBatches {
     return this.#inFlight === 0 && this.#batches.length === 0;
   }
 
-  /** Returns the log time, which is read once for all settlements of a turn. */
-  readTurnMs(): number {
-    if (this.#batches.length === 0) this.#turnMs = this.#caller.channel.serverNowMs();
-    return this.#turnMs;
-  }
-
   ack(held: HeldTask): Promise<void> {
     this.#acks ??= this.#open(acknowledge);
     return this.#add(this.#acks, held);
@@ -106,6 +103,14 @@ export class SettlementBatches {
     return this.#add(this.#batchOf({ verb: "queue.extend", leaseMs }), held);
   }
 
+  /** Like {@link extend}, and makes a provisional delivery count. */
+  begin(held: HeldTask): Promise<void> {
+    return this.#add(
+      this.#batchOf({ verb: "queue.extend", leaseMs: held.leaseMs, begin: true }),
+      held,
+    );
+  }
+
   /** Resolves when every pending settlement has its response. */
   settled(): Promise<void> {
     if (this.isIdle) return Promise.resolve();
@@ -119,7 +124,10 @@ export class SettlementBatches {
 
   #open(manner: Manner): SettlementBatch {
     const batch: SettlementBatch = { manner, settlements: [] };
-    if (this.#batches.length === 0) this.#caller.clock.soon(() => this.#send());
+    if (this.#batches.length === 0) {
+      this.#turnMs = this.#caller.channel.serverNowMs();
+      this.#caller.clock.soon(() => this.#send());
+    }
     this.#batches.push(batch);
     return batch;
   }
@@ -196,8 +204,11 @@ export class SettlementBatches {
       return this.#sendEach(batch);
     const mustWait = manner.verb === "queue.ack" && isNodeFull(error);
     const isLost = hasCode(error, "LEASELOST");
+    const isAck = manner.verb === "queue.ack" || manner === withResults;
     for (const { held, resolve, reject } of batch) {
       if (isLost && meansLoss(manner, held)) this.#listener.lost(held, error);
+      if (isAck && !isLost && !mustWait && !this.#inDoubt.has(held))
+        this.#listener.ackFailed(held, error);
       // A dead task must not run again, so only its reason is given up.
       if (manner.dead === true && !sameManner(manner, bareDeath) && isDiskFull(error))
         this.#add(this.#batchOf(bareDeath), held).then(resolve, reject);
@@ -248,6 +259,7 @@ function sameManner(a: Manner, b: Manner): boolean {
     a.stack === b.stack &&
     a.traits === b.traits &&
     a.dead === b.dead &&
+    a.begin === b.begin &&
     a.leaseMs === b.leaseMs
   );
 }

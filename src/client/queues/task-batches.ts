@@ -13,6 +13,7 @@ import type { Caller } from "../caller.ts";
 import { type Duration, optionalMs } from "../duration.ts";
 import { atLeastOne } from "../options.ts";
 import type { HeldTask } from "./held-task.ts";
+import type { LeaseKeeper } from "./lease-keeper.ts";
 import { Task } from "./task.ts";
 
 /** The second argument of a batch handler. */
@@ -43,6 +44,8 @@ export interface BatchPlan<Out> {
 /** What the batches need of their worker. */
 export interface BatchHost {
   readonly caller: Caller;
+  readonly keeper: LeaseKeeper;
+  readonly timeoutMs: number | undefined;
   readonly hasResults: boolean;
   readonly inContext: InContext;
   concurrency(): number;
@@ -195,12 +198,18 @@ export class TaskBatches<Out> {
   }
 
   async #call(batch: Batch<Out>): Promise<void> {
-    const members = [...batch.members];
+    const { keeper, timeoutMs } = this.#host;
+    this.#callsCount++;
+    for (let wait; (wait = this.#confirmStart(batch));) await wait;
+    for (const member of batch.members) if (member.held.fate !== "held") member.resolve(undefined);
+    const members = [...batch.members].filter(({ held }) => held.fate === "held");
     const failures = new Map<Task<unknown>, unknown>();
     const call = this.#host.attempt((batch.abort = new AbortController()));
-    this.#callsCount++;
     try {
-      const results = await this.#run(members, call, failures);
+      const closedBy = this.#host.closedBy();
+      if (closedBy !== undefined) throw closedBy;
+      for (const { held } of members) keeper.startHandler(held, timeoutMs);
+      const results = members.length > 0 ? await this.#run(members, call, failures) : undefined;
       members.forEach((member, index) => {
         if (failures.has(member.task)) member.reject(failures.get(member.task));
         else member.resolve(results?.[index]);
@@ -215,6 +224,12 @@ export class TaskBatches<Out> {
     this.#callsCount--;
     this.#maybeWaitAgain();
     this.#startCalls();
+  }
+
+  /** See `LeaseKeeper.confirmStart`. */
+  #confirmStart({ members }: Batch<Out>): Promise<unknown> | undefined {
+    const waits = [...members].flatMap(({ held }) => this.#host.keeper.confirmStart(held) ?? []);
+    return waits.length === 0 ? undefined : Promise.all(waits);
   }
 
   /** Calls the handler. Returns the results, if there are any to store. */

@@ -1,5 +1,6 @@
 /** A bounded buffer of a queue's delivered tasks, for consumers and workers. */
 import { Fifo } from "../../base/fifo.ts";
+import { maxLevel } from "../../base/feature-level.ts";
 import { limits } from "../../base/limits.ts";
 import { present } from "../../base/present.ts";
 import type { Timer } from "../../base/time/clock.ts";
@@ -80,8 +81,10 @@ export class TaskFeed implements TaskHolder {
     const subscription: LastingSubscription<DeliveredTask> = new LastingSubscription({
       caller,
       wanted: () => options.capacity(this.#started) - this.#bufferedCount,
-      subscribe: (credit, sink, ahead) =>
-        caller.channel.tasks({ ...this.#demand, credit, ahead, cautious: options.cautious }, sink),
+      subscribe: (credit, sink, ahead) => {
+        const flags = { cautious: options.cautious, confirms: caller.channel.level === maxLevel };
+        return caller.channel.tasks({ ...this.#demand, credit, ahead, ...flags }, sink);
+      },
       ahead: (credit) =>
         Math.max(0, credit + this.#bufferedCount - options.freeHandlers(this.#started)),
       items: (tasks) => this.#receive(tasks, subscription),

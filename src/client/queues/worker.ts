@@ -48,8 +48,8 @@ export interface WorkOptions<Out = unknown, DeadOut = Out> {
   /** The length of a lease, which is extended while the handler runs. Default: the queue's. */
   readonly lease?: Duration | undefined;
   /**
-   * A running task stays with this worker until its lease ends, even if the connection is lost. So
-   * after a crash or `close`, the task is not redelivered until its lease ends. Default false.
+   * A running task stays with this worker until its lease ends, however long the connection is lost.
+   * So after a crash or `close`, the task is not redelivered until then. Default false.
    */
   readonly detached?: boolean | undefined;
   /**
@@ -333,10 +333,19 @@ export class Worker<Out> extends HandlerPool<Task<unknown>> {
     const round = held.isSuspect ? undefined : this.isolation.beginWork();
     const attempt = this.#batches ? this.waitingAttempt(held) : this.attempt([held]);
     held.attempt = attempt;
+    // The tasks of a batch begin with their call.
+    const begins = held.awaitsBegin && this.#batches === undefined;
+    if (begins) await keeper.confirmStart(held);
     const made = taskOf(held, keeper, this.#parts);
     const task = made instanceof Promise ? await made : made;
     held.onFull = (error) => this.inContext(() => this.#reportFailure(error, task));
     try {
+      if (this.#batches === undefined) {
+        if (begins || made !== task) for (let wait; (wait = keeper.confirmStart(held));) await wait;
+        if (held.fate !== "held") return;
+        if (this.isClosed) throw this.closedBy;
+        keeper.startHandler(held, this.timeoutMs);
+      }
       const { traceparent, deliveries } = held;
       const work = {
         destination: keeper.queue,
@@ -376,7 +385,6 @@ export class Worker<Out> extends HandlerPool<Task<unknown>> {
   }
 
   #endHandler(held: HeldTask, nowMs = this.#parts.caller.clock.monotonicMs()): void {
-    // If the handler's atomic group fails later, nobody settles the task. Its lease must expire.
     held.endHandler();
     this.#activeCount--;
     this.#continueOrYield(nowMs);
@@ -423,6 +431,8 @@ export class Worker<Out> extends HandlerPool<Task<unknown>> {
       mayStart: () => this.mayStart,
       closedBy: () => this.closedBy,
       attempt: (tasks) => this.attempt([tasks]),
+      keeper: this.#parts.keeper,
+      timeoutMs: this.timeoutMs,
     });
   }
 

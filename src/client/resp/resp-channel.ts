@@ -275,6 +275,7 @@ export class RespChannel implements Channel {
     if (demand.isolates === true) words.push("ISOLATES");
     if (demand.cautious === true) words.push("CAUTIOUS");
     if (detached === true) words.push("DETACHED");
+    if (demand.confirms === true) words.push("CONFIRMS");
     const tooLate = (tasks: readonly DeliveredTask[]) => giveBackTasks(this, queue, tasks);
     return this.#subscribe({ words, detached, queue, credit, ahead, sink, tooLate });
   }
@@ -282,6 +283,7 @@ export class RespChannel implements Channel {
   sessions(demand: SessionDemand, sink: SubscriptionSink<DeliveredSession>): RespSubscription {
     const words = ["SESSION.SUBSCRIBE", demand.kinds.join(",")];
     if (demand.isolates === true) words.push("ISOLATES");
+    if (demand.confirms === true) words.push("CONFIRMS");
     const tooLate = (late: readonly DeliveredSession[]) => giveBackSessions(this, late);
     return this.#subscribe({ words, credit: demand.credit, sink, tooLate }, anySession);
   }
@@ -479,8 +481,17 @@ export class RespChannel implements Channel {
 
   #pushed(link: RespLink, [kind, id, ...content]: readonly RespReply[]): void {
     if (typeof id === "number") this.#subscriptions.find(link, id)?.pushed(textIn(kind), content);
-    else if (id instanceof Map && textIn(kind) === "truba.notice")
-      for (const listener of this.#noticeListeners) listener(responseIn(id) as Notice);
+    else if (id instanceof Map && textIn(kind) === "truba.notice") {
+      const notice = responseIn(id) as Notice;
+      // Any request shows the node that this process responds again.
+      if (notice.type === "late") void link.askTime();
+      for (const listener of this.#noticeListeners) listener(notice);
+    }
+  }
+
+  /** The first connection, if there is one. */
+  protected get link(): RespLink | undefined {
+    return this.#failover.link;
   }
 
   *#leasedQueues(): Iterable<string> {

@@ -1,5 +1,6 @@
 /** Runs a handler for each due session of a kind, step by step, until it is deleted or stored. */
 import { hasCode, TrubaError } from "../../base/errors.ts";
+import { workerStopped } from "../../protocol/reason.ts";
 import type { DeliveredSession } from "../../protocol/verbs/requests.ts";
 import type { Attempt, HandlerContext } from "../attempt.ts";
 import type { BackoffOptions } from "../backoff.ts";
@@ -173,6 +174,7 @@ export class Handling<In, Out = In> extends SessionPool<Session<never, unknown>>
   /** Calls the handler once and applies the operation that it returns. */
   async #step(session: Session<In, Out>, held: HeldSession, attempt: Attempt): Promise<void> {
     this.#running.add(held);
+    this.#parts.keeper.startHandler(held, this.timeoutMs);
     const next = await attempt
       .run(() => this.#handler(session, attempt))
       .finally(() => this.#running.delete(held));
@@ -213,8 +215,10 @@ export class Handling<In, Out = In> extends SessionPool<Session<never, unknown>>
     const { keeper } = this.#parts;
     const afterMs = this.backoff.delayMs(keeper.failureNumber(delivered), failure);
     if (failure instanceof Unstored) await keeper.failToStore(held, failure.cause);
-    // A step that was interrupted by shutdown does not count as failed.
-    else if (this.isClosed || (!this.isTaking && isNodeFull(failure))) await keeper.release(held);
-    else await keeper.fail(held, afterMs, failure);
+    else if (!this.isClosed && (this.isTaking || !isNodeFull(failure)))
+      await keeper.fail(held, afterMs, failure);
+    // A step that was interrupted by shutdown does not count as failed, unless it must not repeat.
+    else if (delivered.once === true) await keeper.fail(held, 0, workerStopped);
+    else await keeper.release(held);
   }
 }

@@ -23,6 +23,7 @@ export const heartbeatsPerSilence = 3;
 export interface HoldOptions {
   readonly detached: boolean;
   readonly touchEveryMs?: number;
+  readonly isRun?: boolean;
 }
 
 export class HeldSession implements SessionHandle {
@@ -32,6 +33,9 @@ export class HeldSession implements SessionHandle {
   readonly traceparent: string | undefined;
   /** The interval of automatic heartbeats; `undefined` = the owner calls `touch` itself. */
   readonly touchEveryMs: number | undefined;
+  readonly isRun: boolean;
+  /** When its running code times out, by the monotonic clock. Set once it is named to the node. */
+  timesOutAtMs: number | undefined;
   onSignal: ((signal: WaitingSignal) => void) | undefined;
   /**
    * Set while a handler runs the session: its writes then wait for a full node. Called at each
@@ -62,6 +66,7 @@ export class HeldSession implements SessionHandle {
     this.epoch = handle.epoch;
     this.traceparent = handle.traceparent;
     this.detached = options.detached;
+    this.isRun = options.isRun === true;
     this.touchEveryMs = options.touchEveryMs;
     this.#lastHeartbeatMs = nowMs;
   }

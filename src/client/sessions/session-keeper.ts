@@ -14,6 +14,7 @@ import type {
   SessionHandle,
   VerbOf,
 } from "../../protocol/verbs/requests.ts";
+import { timeLeftMs } from "../attempt.ts";
 import {
   type Caller,
   type FullNodeWait,
@@ -102,8 +103,22 @@ export class SessionKeeper {
     return this.#write(held, "session.touch", {}, options);
   }
 
+  /** Call it right before code that may block this process. Its timeout replaces an earlier one. */
+  startHandler(held: HeldSession, timeoutMs = Infinity): void {
+    const timesOutAtMs = this.caller.clock.monotonicMs() + timeoutMs;
+    if (timesOutAtMs === held.timesOutAtMs) return;
+    held.timesOutAtMs = timesOutAtMs;
+    this.#nameRunning(held);
+  }
+
+  /** Call when the node has missed a heartbeat. */
+  renewAll(): void {
+    for (const held of this.#touched) this.#nameRunning(held);
+    this.#sendHeartbeats();
+  }
+
   /** Makes a provisional delivery count. */
-  begin(held: HeldSession, signal: AbortSignal): Promise<unknown> {
+  begin(held: HeldSession, signal?: AbortSignal): Promise<unknown> {
     return this.#write(held, "session.touch", { begin: true }, { signal });
   }
 
@@ -273,6 +288,23 @@ export class SessionKeeper {
     return this.caller.whileFull(attempt, onFull, options);
   }
 
+  #nameRunning(held: HeldSession): void {
+    const { session, epoch, isRun, timesOutAtMs, writesCount } = held;
+    const { channel, clock } = this.caller;
+    if (channel.nameRunning === undefined || timesOutAtMs === undefined) return;
+    if (!this.#touched.has(held)) return;
+    // A process that still responds after the timeout has enforced it, or its code had ended.
+    const isOver = writesCount > 0 || timesOutAtMs <= clock.monotonicMs();
+    const timeoutMs = isOver ? undefined : timeLeftMs(clock, timesOutAtMs);
+    channel.nameRunning({
+      session,
+      epoch,
+      isRun,
+      leaseMs: Math.round(held.extraRetryMs),
+      timeoutMs,
+    });
+  }
+
   #untrack(held: HeldSession): void {
     this.#held.delete(held);
     this.#touched.delete(held);
@@ -291,17 +323,19 @@ export class SessionKeeper {
   #reclaim(held: HeldSession, send: SendReclaim): void {
     const { channel } = this.caller;
     const { session, epoch, lastHeartbeatMs, touchEveryMs = Infinity } = held;
-    const hungAtMs = lastHeartbeatMs + touchEveryMs * heartbeatsPerSilence;
+    const leftMs = lastHeartbeatMs + touchEveryMs * heartbeatsPerSilence - channel.serverNowMs();
     held.holdSince(this.#lastLoss);
     if (this.#reclaims.interrupt([held]).length === 0) return;
     this.#reclaims.start({
       items: [held],
       isWanted: () => held.fate === "held",
-      maxMs: Math.max(0, hungAtMs - channel.serverNowMs()),
+      // If the time had passed before, as in a stall, the node may still let the delivery resume.
+      maxMs: leftMs > 0 ? leftMs : Infinity,
       send: (options) => send("session.reclaim", { session, epoch }, options),
       answered: (response) => {
         held.noteHeartbeat(channel.serverNowMs());
         held.answered(response);
+        this.#nameRunning(held);
         // The notices of the gap are lost. A run fetches its signals with its next turn.
         held.nudge();
       },
@@ -392,10 +426,8 @@ export class SessionKeeper {
       const unheardMs = channel.isOnDatabase
         ? Math.floor(touchEveryMs + ownMs - unansweredSinceMs)
         : 0;
-      // If log time is only an estimate, or the node has stalled too, let the node decide.
-      const silentMs = Math.max(channel.askTime === undefined ? idleMs : 0, unheardMs);
-      if (silentMs >= touchEveryMs * heartbeatsPerSilence && !hasStalled) {
-        const text = `session ${held.session} was silent for ${silentMs} ms of log time`;
+      if (unheardMs >= touchEveryMs * heartbeatsPerSilence && !hasStalled) {
+        const text = `session ${held.session} was silent for ${unheardMs} ms of log time`;
         this.lose(held, new TrubaError("FENCED", text));
       } else if (idleMs >= touchEveryMs) {
         held.beginHeartbeat(nowMs, ownMs);

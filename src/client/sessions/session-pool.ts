@@ -2,6 +2,7 @@
  * Takes due sessions of one kind and keeps them alive, for session handlers and workflow workers.
  */
 import { must } from "../../base/assert.ts";
+import { maxLevel } from "../../base/feature-level.ts";
 import { limits } from "../../base/limits.ts";
 import { YoungMap } from "../../base/young-map.ts";
 import type { DeliveredSession } from "../../protocol/verbs/requests.ts";
@@ -98,13 +99,14 @@ export abstract class SessionPool<Subject> extends HandlerPool<Subject> {
     const subscription: Subscription = new LastingSubscription({
       caller: keeper.caller,
       wanted: () => this.concurrency - this.#held.size,
-      subscribe: (credit, sink) =>
-        channel.sessions({ kinds: [this.takenKind()], credit, isolates: true }, sink),
+      subscribe: (credit, sink) => {
+        const flags = { isolates: true, confirms: channel.level === maxLevel };
+        return channel.sessions({ kinds: [this.takenKind()], credit, ...flags }, sink);
+      },
       items: (sessions) => {
         for (const one of sessions) this.#take(one, subscription);
       },
-      // A session's credit returns only after its last write.
-      settled: () => Promise.resolve(),
+      settled: async () => void (await keeper.caller.resultsWritten()),
       lost: (loss) => {
         const own = [...this.#held].flatMap(([held, from]) => (from === subscription ? held : []));
         keeper.disconnected(loss, new Set(own));
@@ -121,7 +123,8 @@ export abstract class SessionPool<Subject> extends HandlerPool<Subject> {
   #take(delivered: DeliveredSession, from: Subscription): void {
     // Another process may have declared another timeout since this pool has started.
     const touchEveryMs = (delivered.silenceMs ?? must(this.#silenceMs)) / heartbeatsPerSilence;
-    const held = this.#parts.keeper.hold(delivered, { detached: false, touchEveryMs });
+    const isRun = delivered.run !== undefined;
+    const held = this.#parts.keeper.hold(delivered, { detached: false, touchEveryMs, isRun });
     this.#held.set(held, from);
     const round = delivered.alone === true ? undefined : this.isolation.beginWork();
     void this.inContext(() => this.#admit(held, delivered)).finally(() => {
@@ -136,8 +139,14 @@ export abstract class SessionPool<Subject> extends HandlerPool<Subject> {
 
   #admit(held: HeldSession, delivered: DeliveredSession): Promise<void> {
     const { keeper } = this.#parts;
-    if (delivered.alone !== true)
-      return this.yieldsToSuspect ? this.#release(held) : this.handle(held, delivered);
+    if (delivered.alone !== true) {
+      if (this.yieldsToSuspect) return this.#release(held);
+      if (delivered.awaitsBegin !== true) return this.handle(held, delivered);
+      return keeper.begin(held).then(
+        () => (this.isClosed ? this.#release(held) : this.handle(held, delivered)),
+        () => this.#release(held),
+      );
+    }
     const { session, run, repeats } = delivered;
     return this.runAlone({
       name: run === undefined ? `session ${session}` : `run "${run.id}"`,

@@ -107,7 +107,19 @@ export function deliveryParts({ host, held, delivered, run, memory }: Delivered)
     wakeup,
     report,
   });
-  const steps = new Steps({ caller, id, held, turns, keys, output, wakeup, attempt, report });
+  const starting = (timeoutMs: number): void => keeper.startHandler(held, timeoutMs);
+  const steps = new Steps({
+    caller,
+    id,
+    held,
+    turns,
+    keys,
+    output,
+    wakeup,
+    attempt,
+    starting,
+    report,
+  });
   const blockedCount = delivered.failures ?? 0;
   const end = new DeliveryEnd({
     host,

@@ -32,6 +32,8 @@ interface StepsParts {
   readonly output: OutputWriter;
   readonly wakeup: Wakeup;
   attempt(holders: readonly Abortable[], timeoutMs: number | undefined): Attempt;
+  /** See `SessionKeeper.startHandler`. */
+  starting(timeoutMs: number): void;
   report(error: unknown, call: CallName): void;
 }
 
@@ -65,6 +67,8 @@ export class Steps {
   readonly running = new Map<Call, RunningAttempt>();
   readonly #parts: StepsParts;
   readonly #ended: EndedAttempt[] = [];
+  /** The log time by which all steps have timed out that have run together. */
+  #timesOutAtMs = 0;
 
   constructor(parts: StepsParts) {
     this.#parts = parts;
@@ -91,6 +95,9 @@ export class Steps {
       wasAborted: false,
       hasEnded: false,
     };
+    const timesOutAtMs = running.startedAtMs + (call.timeoutMs ?? Infinity);
+    this.#timesOutAtMs = Math.max(this.isWorking ? this.#timesOutAtMs : 0, timesOutAtMs);
+    this.#parts.starting(this.#timesOutAtMs - running.startedAtMs);
     this.running.set(call, running);
     const attempt = inCallContext(this.#parts.caller, call.inContext, () =>
       this.#attempt(call, running),
