@@ -113,7 +113,7 @@ export class HeldTask implements Placed {
   #heldSince: Loss | undefined;
   #controller: AbortController | undefined;
   #isGone = false;
-  #mayBeLate = false;
+  #hasExpired = false;
 
   constructor(delivered: DeliveredTask, leaseMs: number, holder: TaskHolder | undefined) {
     this.task = delivered.task;
@@ -262,20 +262,26 @@ export class HeldTask implements Placed {
   lose(error: Error): void {
     this.#fate = "lost";
     this.#lostBy = error;
-    this.#mayBeLate = false;
+    this.#hasExpired = false;
     this.#controller?.abort(error);
   }
 
-  /** Call it after {@link lose}, if only this client's clock says that the lease has ended. */
-  allowLateResult(): void {
-    // A handler that returns after its signal was aborted may have left its work undone.
-    this.#mayBeLate = this.wasSeen && this.attempt === undefined && this.#use !== "running";
+  /** Whether it is lost only by this client's clock, so that the node may still accept its lease. */
+  get hasExpired(): boolean {
+    return this.#hasExpired;
   }
 
-  /** Holds a task again after {@link allowLateResult}, so that the node decides. */
+  /** Call it after {@link lose}. */
+  noteExpiry(): void {
+    this.#hasExpired = true;
+  }
+
+  /** Holds an expired task again that the application settles itself, so that the node decides. */
   maybeRegain(): boolean {
-    if (!this.#mayBeLate) return false;
-    this.#mayBeLate = false;
+    if (!this.#hasExpired || !this.wasSeen) return false;
+    // A handler that goes on after its signal was aborted may have left its work undone.
+    if (this.attempt !== undefined || this.#use === "running") return false;
+    this.#hasExpired = false;
     this.#fate = "held";
     this.#lostBy = undefined;
     return true;

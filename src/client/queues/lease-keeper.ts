@@ -48,7 +48,10 @@ export class LeaseKeeper {
     this.#batches = new SettlementBatches(caller, queue, {
       lost: (held, error) => this.lose(held, error),
       stopping: (tasks) => this.#stop(tasks),
-      extended: (endsAtMs, leaseMs) => this.#renewal.noteGrant(endsAtMs, leaseMs),
+      extended: (tasks, endsAtMs, leaseMs) => {
+        this.#renewal.noteGrant(endsAtMs, leaseMs);
+        this.#expireAgain(tasks);
+      },
       ackFailed: (held, error) => {
         if (!isUnstorable(error)) this.releaseUnsettled(held, error);
       },
@@ -60,7 +63,7 @@ export class LeaseKeeper {
       markDead: (held, error) => this.#drop(held, deadBy(error)),
       expire: (held) => {
         this.lose(held, leaseLost(queue, held, "its lease expired"));
-        held.allowLateResult();
+        held.noteExpiry();
       },
     });
   }
@@ -373,6 +376,16 @@ export class LeaseKeeper {
     });
   }
 
+  /** A late request may have resumed deliveries that this client had meanwhile given up. */
+  #expireAgain(tasks: readonly HeldTask[]): void {
+    const leases = tasks.filter(({ hasExpired }) => hasExpired).map(leaseOf);
+    if (leases.length === 0) return;
+    const request = { queue: this.queue, leases, leaseMs: limits.leaseMinMs };
+    this.caller.call("queue.extend", request).catch(() => {
+      // The leases then end later, or have ended.
+    });
+  }
+
   /** For a client without a connection. Stopping and closing do not wait for this. */
   #nackLater(tasks: readonly HeldTask[], manner: NackFields): void {
     if (tasks.length === 0) return;
@@ -404,6 +417,7 @@ export class LeaseKeeper {
         answered: ({ lost, stopping }) => {
           this.#stop(stopping);
           this.#nameRunning(unsettled());
+          this.#expireAgain(items);
           const gone = unsettled().filter(({ task }) => lost.includes(task));
           end(gone, "it was taken back or cancelled while the connection was lost");
         },

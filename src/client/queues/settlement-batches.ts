@@ -20,7 +20,7 @@ interface SettlementListener {
   lost(held: HeldTask, error: Error): void;
   /** Their workflow runs are stopping these tasks. */
   stopping(tasks: readonly number[] | undefined): void;
-  extended(leaseEndsAtMs: number, leaseMs: number): void;
+  extended(tasks: readonly HeldTask[], leaseEndsAtMs: number, leaseMs: number): void;
   /** The node has refused an acknowledgement for good, but the lease may still hold. */
   ackFailed(held: HeldTask, error: unknown): void;
   /** A full node has refused an acknowledgement. The returned promise becomes its outcome. */
@@ -162,8 +162,9 @@ export class SettlementBatches {
       this.#answer(manner, batch, response.lost, endsAtMs);
       if ("leaseEndsAtMs" in response) this.#listener.stopping(response.stopping);
       if (leaseMs !== undefined && endsAtMs > 0) {
-        for (const { held } of batch) held.resetCountdown(leaseMs);
-        this.#listener.extended(endsAtMs, leaseMs);
+        const tasks = batch.map(({ held }) => held);
+        for (const held of tasks) held.resetCountdown(leaseMs);
+        this.#listener.extended(tasks, endsAtMs, leaseMs);
       }
     } catch (error) {
       this.#fail(manner, batch, error);

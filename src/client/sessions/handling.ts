@@ -1,6 +1,5 @@
 /** Runs a handler for each due session of a kind, step by step, until it is deleted or stored. */
 import { hasCode, TrubaError } from "../../base/errors.ts";
-import { workerStopped } from "../../protocol/reason.ts";
 import type { DeliveredSession } from "../../protocol/verbs/requests.ts";
 import type { Attempt, HandlerContext } from "../attempt.ts";
 import type { BackoffOptions } from "../backoff.ts";
@@ -215,10 +214,8 @@ export class Handling<In, Out = In> extends SessionPool<Session<never, unknown>>
     const { keeper } = this.#parts;
     const afterMs = this.backoff.delayMs(keeper.failureNumber(delivered), failure);
     if (failure instanceof Unstored) await keeper.failToStore(held, failure.cause);
-    else if (!this.isClosed && (this.isTaking || !isNodeFull(failure)))
-      await keeper.fail(held, afterMs, failure);
-    // A step that was interrupted by shutdown does not count as failed, unless it must not repeat.
-    else if (delivered.once === true) await keeper.fail(held, 0, workerStopped);
-    else await keeper.release(held);
+    // A step that was interrupted by shutdown does not count as failed.
+    else if (this.isClosed || (!this.isTaking && isNodeFull(failure))) await keeper.interrupt(held);
+    else await keeper.fail(held, afterMs, failure);
   }
 }

@@ -2,7 +2,12 @@
 import { assert } from "../../base/assert.ts";
 import { TrubaError } from "../../base/errors.ts";
 import type { Loss } from "../../protocol/channel.ts";
-import type { ResponseOf, SessionHandle, WaitingSignal } from "../../protocol/verbs/requests.ts";
+import type {
+  DeliveredSession,
+  ResponseOf,
+  SessionHandle,
+  WaitingSignal,
+} from "../../protocol/verbs/requests.ts";
 import type { Abortable } from "../attempt.ts";
 import type { Traced } from "../traced-caller.ts";
 import { isFinalStop } from "../unknown-outcome.ts";
@@ -20,10 +25,12 @@ type SessionFate =
 /** The number of heartbeats per silence timeout. */
 export const heartbeatsPerSilence = 3;
 
+/** A new or a delivered session. */
+export type GivenSession = SessionHandle & Traced & Pick<DeliveredSession, "run" | "once">;
+
 export interface HoldOptions {
   readonly detached: boolean;
   readonly touchEveryMs?: number;
-  readonly isRun?: boolean;
 }
 
 export class HeldSession implements SessionHandle {
@@ -34,6 +41,8 @@ export class HeldSession implements SessionHandle {
   /** The interval of automatic heartbeats; `undefined` = the owner calls `touch` itself. */
   readonly touchEveryMs: number | undefined;
   readonly isRun: boolean;
+  /** It must not start twice, so an interrupted delivery counts. */
+  readonly runsOnce: boolean;
   /** When its running code times out, by the monotonic clock. Set once it is named to the node. */
   timesOutAtMs: number | undefined;
   onSignal: ((signal: WaitingSignal) => void) | undefined;
@@ -61,12 +70,13 @@ export class HeldSession implements SessionHandle {
   #nudgeListener: (() => void) | undefined;
   #wasNudged = false;
 
-  constructor(handle: SessionHandle & Traced, options: HoldOptions, nowMs: number) {
+  constructor(handle: GivenSession, options: HoldOptions, nowMs: number) {
     this.session = handle.session;
     this.epoch = handle.epoch;
     this.traceparent = handle.traceparent;
     this.detached = options.detached;
-    this.isRun = options.isRun === true;
+    this.isRun = handle.run !== undefined;
+    this.runsOnce = handle.once === true;
     this.touchEveryMs = options.touchEveryMs;
     this.#lastHeartbeatMs = nowMs;
   }

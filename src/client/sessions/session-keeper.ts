@@ -4,7 +4,7 @@ import { TrubaError } from "../../base/errors.ts";
 import { present } from "../../base/present.ts";
 import { YoungSet } from "../../base/young-map.ts";
 import type { Notice } from "../../protocol/notice.ts";
-import { reasonOf } from "../../protocol/reason.ts";
+import { reasonOf, workerStopped } from "../../protocol/reason.ts";
 import type { StoredResponse } from "../../protocol/results/session-results.ts";
 import type {
   AnyRequest,
@@ -26,7 +26,12 @@ import {
 import type { Loss, SendReclaim } from "../../protocol/channel.ts";
 import { FatalError } from "../fatal-error.ts";
 import { Reclaims } from "../reclaims.ts";
-import { heartbeatsPerSilence, HeldSession, type HoldOptions } from "./held-session.ts";
+import {
+  type GivenSession,
+  heartbeatsPerSilence,
+  HeldSession,
+  type HoldOptions,
+} from "./held-session.ts";
 import { type Answer, Unstored } from "./next-operation.ts";
 import type { Traced } from "../traced-caller.ts";
 
@@ -68,7 +73,7 @@ export class SessionKeeper {
    * request returns the session that an earlier connection owns.
    */
   hold(
-    handle: SessionHandle & Traced,
+    handle: GivenSession,
     options: HoldOptions & { readonly after?: Loss | undefined },
   ): HeldSession {
     const held = new HeldSession(handle, options, this.caller.channel.serverNowMs());
@@ -211,6 +216,12 @@ export class SessionKeeper {
     return this.#leave(held, { next: "release", afterMs });
   }
 
+  /** Like {@link release}, for a session whose handler was running. */
+  interrupt(held: HeldSession): Promise<unknown> {
+    if (!held.runsOnce) return this.release(held);
+    return this.#leave(held, { next: "retry", reason: workerStopped });
+  }
+
   noticed(notice: Extract<Notice, SessionHandle>): void {
     for (const held of this.#held) {
       if (held.session !== notice.session || held.epoch !== notice.epoch) continue;
@@ -343,7 +354,7 @@ export class SessionKeeper {
         // The client's own last write may have ended the delivery. Its response reports any loss.
         if (held.fate !== "held") return;
         if (error.code === "NOCONNECTION")
-          this.release(held).catch(() => {
+          this.interrupt(held).catch(() => {
             // The node stores the session when its reservation ends.
           });
         const text = `session ${session}: ${error.message}`;

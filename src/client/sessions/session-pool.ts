@@ -123,8 +123,7 @@ export abstract class SessionPool<Subject> extends HandlerPool<Subject> {
   #take(delivered: DeliveredSession, from: Subscription): void {
     // Another process may have declared another timeout since this pool has started.
     const touchEveryMs = (delivered.silenceMs ?? must(this.#silenceMs)) / heartbeatsPerSilence;
-    const isRun = delivered.run !== undefined;
-    const held = this.#parts.keeper.hold(delivered, { detached: false, touchEveryMs, isRun });
+    const held = this.#parts.keeper.hold(delivered, { detached: false, touchEveryMs });
     this.#held.set(held, from);
     const round = delivered.alone === true ? undefined : this.isolation.beginWork();
     void this.inContext(() => this.#admit(held, delivered)).finally(() => {
