@@ -140,18 +140,18 @@ for (const way of ways) {
       await own.delete();
     });
 
-    test("a group that acknowledges an expired lease fails, and the task's signal aborts", async () => {
+    test("a group that acknowledges a lost lease fails, and the task's signal aborts", async () => {
       const { db } = here;
       const brief = db.queue(queue("{order}brief", { lease: "100ms" }));
       await brief.create();
       await brief.push("x");
       const task = must(await brief.pop());
       await until(async () => (await brief.count()).waiting === 1, "the lease is over");
-      if (!task.settled)
-        await assert.rejects(
-          db.atomic((group) => group.ack(task)),
-          { code: /^(EXECABORT|LEASELOST)$/ },
-        );
+      must(await brief.pop({ lease: "1h" }));
+      await assert.rejects(
+        db.atomic((group) => group.ack(task)),
+        { code: "EXECABORT" },
+      );
       await until(() => task.signal.aborted, "its signal says so");
       await brief.delete();
     });

@@ -10,6 +10,7 @@ import { must } from "../../src/base/assert.ts";
 import { connect } from "../../src/embedded/connect.ts";
 import { json, queue, session } from "../../src/client/definitions.ts";
 import type { Truba } from "../../src/client/truba.ts";
+import { workerStopped } from "../../src/protocol/reason.ts";
 import { Gate, refusal, until } from "../support/checks.ts";
 import { open } from "../support/engine.ts";
 import { TemporaryDirectory } from "../support/resources.ts";
@@ -216,6 +217,46 @@ for (const way of ways) {
       await assertUncounted(db, "closing");
     });
 
+    test("Q105: closing a client makes its running work dead if that has only one attempt", async () => {
+      using folder = new TemporaryDirectory();
+      const client = () => (way === "in process" ? open(folder.path) : here.other());
+      await holdWork(await client(), "only", (db) => db.close(), 1);
+      await using db = await client();
+      await until(async () => (await db.queue("only").count()).dead === 2);
+      const dead = await db.queue("only").peek({ state: "dead" });
+      await until(async () => (await db.sessions("only").list())[0]?.state === "dead");
+      const [{ lastError } = assert.fail()] = await db.sessions("only").list();
+      assert.deepEqual(
+        [...dead.map(({ failures }) => failures?.[0]?.reason), lastError],
+        [workerStopped, workerStopped, workerStopped],
+      );
+    });
+
+    test("closing a worker returns the work of a hung handler at once", async () => {
+      const jobs = await tasks({ lease: "1h" });
+      const orders = here.db.sessions(session("hung", { silence: "1h" }));
+      await orders.create();
+      await Promise.all([jobs.push("a"), orders.start()]);
+      const workers = [jobs.work(quick, forEver), orders.handle(quick, forEver)];
+      await until(() => workers.every(({ inHand }) => inHand === 1));
+      for (const worker of workers) worker.close();
+      assert.equal((await jobs.pop({ wait: "30s" }))?.deliveries, 1);
+      assert.equal((await orders.take({ wait: "30s" }))?.repeats, 1);
+    });
+
+    test("a task fails at once if its group is refused after its handler has returned", async () => {
+      const jobs = await tasks({ lease: "1h", maxDeliveries: 1 });
+      await using _worker = jobs.work(quick, (task) => {
+        const written = here.db.atomic((group) => {
+          group.ack(task);
+          group.queue(`{${jobs.name}}missing`).push("b");
+        });
+        written.catch(() => {});
+      });
+      await jobs.push("a");
+      assert.match((await jobs.dead()).reason, /^its acknowledgement has failed: .*missing/);
+    });
+
     test("a task counts as attempted if the consumer loop throws and the client then closes", async () => {
       using folder = new TemporaryDirectory();
       const client = () => (way === "in process" ? open(folder.path) : here.other());
@@ -261,13 +302,10 @@ suite("graceful shutdown of a node", () => {
   });
 });
 
-/**
- * Makes a worker, a consumer and a session handler each hold work on its only attempt, then calls
- * `end`.
- */
-async function holdWork(db: Truba, name: string, end: (db: Truba) => Promise<void>) {
-  const jobs = db.queue(queue(name, { maxDeliveries: 1 }));
-  const orders = db.sessions(session(name, { repeats: 1 }));
+/** Makes a worker, a consumer and a session handler each hold work, then calls `end`. */
+async function holdWork(db: Truba, name: string, end: (db: Truba) => Promise<void>, attempts = 2) {
+  const jobs = db.queue(queue(name, { maxDeliveries: attempts }));
+  const orders = db.sessions(session(name, { repeats: attempts }));
   await Promise.all([jobs.create(), orders.create()]);
   await jobs.pushMany(["worked", "consumed"]);
   await orders.start();

@@ -94,13 +94,13 @@ for (const way of ways) {
       assert.equal((await pushed).duplicate, false);
       assert.equal(task.signal.aborted, true);
       assert.ok(isLost(task.signal.reason));
-      await assert.rejects(task.ack(), isLost);
       assert.equal((await jobs.pop())?.deliveries, 2);
+      await assert.rejects(task.ack(), isLost);
       assert.equal(textOf(await later.pop()), "in ten minutes");
-      await assert.rejects(own.touch(), { code: "FENCED" });
+      assert.equal((await db.sessions(checkout).get(own.id)).state, "stored");
     });
 
-    test("after a suspend, a worker starts no task whose lease has expired, and finishes all tasks", async () => {
+    test("Q110: after a suspend, a worker keeps its running task, and starts none whose lease has expired", async () => {
       await using here = await machine(way);
       const jobs = here.db.queue(jobsDefinition);
       await jobs.create();
@@ -112,7 +112,7 @@ for (const way of ways) {
         begun.push(`${textOf(task)} ${task.deliveries}`);
         if (begun.length > 1) return;
         await gate.opened;
-        assert.equal(signal.aborted, true);
+        if (signal.aborted) begun.push("aborted");
       });
       await here.pass(1_000);
       here.jump(8 * hourMs);
@@ -120,7 +120,7 @@ for (const way of ways) {
       gate.open();
       await here.pass(1_500);
       // The prefetched task was returned without counting an attempt.
-      assert.deepEqual(begun.toSorted(), ["first 1", "first 2", "second 1"]);
+      assert.deepEqual(begun.toSorted(), ["first 1", "second 1"]);
       const counted = jobs.count();
       await here.pass(500);
       assert.deepEqual(await counted, noTasks);

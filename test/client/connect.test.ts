@@ -101,7 +101,7 @@ test(
 );
 
 suite("the client over HTTP", () => {
-  test("a consumer whose event stream breaks loses its tasks and continues on a new stream", async () => {
+  test("a consumer whose event stream breaks keeps its tasks and continues on a new stream", async () => {
     await using node = await TestNode.start();
     const streams: AbortController[] = [];
     const url = await node.httpUrl();
@@ -119,14 +119,11 @@ suite("the client over HTTP", () => {
     const first = await consumer.next();
     assert.ok(first.done !== true);
     streams[0]?.abort();
-    await until(() => first.value.signal.aborted, "the task is lost");
-    const again = await consumer.next();
-    assert.ok(again.done !== true);
-    assert.deepEqual(
-      [again.value.task, again.value.deliveries, streams.length],
-      [first.value.task, 2, 2],
-    );
-    await again.value.ack();
+    await until(() => streams.length === 2);
+    await jobs.push("y");
+    const next = await consumer.next();
+    assert.deepEqual([next.value?.text(), first.value.signal.aborted], ["y", false]);
+    await first.value.ack();
     await consumer.return();
   });
 

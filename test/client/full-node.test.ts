@@ -130,7 +130,7 @@ suite("finished work on a full disk", () => {
     test(`a worker that stops or closes gives back a waiting task uncounted (${way})`, async (t) => {
       await using world = await start(t);
       const { jobs, codes, onError } = world;
-      await jobs.push("a");
+      await jobs.push("a", { maxDeliveries: 2 });
       await world.fill();
       for (const end of ["stop", "close"]) {
         await using db = await connect(world.server.address);

@@ -201,7 +201,7 @@ suite("Q28, S15: a worker keeps its work when its node goes away", () => {
       full,
     ));
 
-  test("reclaimed work returns at once when its worker dies", () =>
+  test("reclaimed work returns after the grace period when its worker dies", () =>
     SpreadWorld.run(
       "a",
       async (world) => {
@@ -210,7 +210,7 @@ suite("Q28, S15: a worker keeps its work when its node goes away", () => {
         await world.pass(2_000);
         world.network.cut("client", "a");
         world.network.partition("client", "a");
-        await world.pass(100);
+        await world.pass(limits.reclaimGraceMs + 1_100);
         const other = await observer(world);
         assert.deepEqual(pluck(await other.queues(), "leased").filter(Boolean), []);
         assert.deepEqual(await other.sessions("orders").list({ state: "active" }), []);

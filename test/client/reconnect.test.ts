@@ -6,6 +6,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import type { TrubaError } from "../../src/base/errors.ts";
+import { limits } from "../../src/base/limits.ts";
 import { chance, randomBelow } from "../../src/base/random.ts";
 import { kindDefaults } from "../../src/machines/sessions/kinds.ts";
 import { assertAscending, Gate, refusal } from "../support/checks.ts";
@@ -15,6 +16,15 @@ import { noTasks } from "./ways.ts";
 const kinds = [{ ...kindDefaults, name: "checkout", number: 1, delayMs: 0, spreadMs: 0 }];
 const start = (seed: number, options = {}) =>
   simulatedPair(seed, { kinds, timeout: 600_000, ...options });
+
+/** Keeps the client away from its node until no reclaim is possible. */
+async function disconnect({ clock, network, cut }: Awaited<ReturnType<typeof start>>) {
+  network.refuse("node", true);
+  cut();
+  await clock.advanceSettled(limits.reclaimGraceMs + 2_000);
+  network.refuse("node", false);
+  await clock.advanceSettled(5_000);
+}
 
 suite("the client over RESP, when connections break", () => {
   for (const seed of [1, 2, 3, 4, 5]) {
@@ -65,17 +75,16 @@ suite("the client over RESP, when connections break", () => {
     });
   }
 
-  test("a disconnect aborts held tasks and attached sessions, and the tasks are redelivered", async () => {
+  test("a disconnect beyond the grace period aborts held tasks and attached sessions, and the tasks are redelivered", async () => {
     await using pair = await start(9);
-    const { clock, db, cut } = pair;
+    const { clock, db } = pair;
     const jobs = await pair.jobs();
     await clock.drive(jobs.push("x"));
     const popped = must(await clock.drive(jobs.pop()));
     const own = await clock.drive(db.sessions("checkout").new("a"));
     const detached = await clock.drive(db.sessions("checkout").new("b", { detached: true }));
     assert.deepEqual([popped.signal.aborted, own.signal.aborted], [false, false]);
-    cut();
-    await clock.advanceSettled(100);
+    await disconnect(pair);
     assert.equal((popped.signal.reason as TrubaError).code, "LEASELOST");
     assert.equal((own.signal.reason as TrubaError).code, "FENCED");
     assert.equal(detached.signal.aborted, false);
@@ -99,15 +108,14 @@ suite("the client over RESP, when connections break", () => {
     assert.equal(task?.deliveries, 1);
   });
 
-  test("a session handler resumes after a disconnect; its session is fenced and redelivered", async () => {
+  test("a session handler resumes after a long disconnect; its session is fenced and redelivered", async () => {
     await using pair = await start(11);
-    const { clock, db, cut } = pair;
+    const { clock, db } = pair;
     const seen: number[] = [];
     const fenced: unknown[] = [];
     const gate = new Gate();
     const handling = db.sessions("checkout").handle({}, async (one, { signal }) => {
-      seen.push(one.repeats);
-      if (one.repeats > 1) return { delete: true };
+      if (seen.push(one.repeats) > 1) return { delete: true };
       signal.addEventListener("abort", () => void fenced.push(signal.reason));
       await gate.opened;
       return { delete: true };
@@ -116,12 +124,12 @@ suite("the client over RESP, when connections break", () => {
     await clock.drive(own.store(0));
     await clock.advanceSettled(5_000);
     assert.deepEqual(seen, [1]);
-    cut();
-    await clock.advanceSettled(5_000);
+    await disconnect(pair);
     assert.equal((fenced[0] as TrubaError).code, "FENCED");
     gate.open();
     await clock.advanceSettled(5_000);
-    assert.deepEqual(seen, [1, 2]);
+    // The client has returned the first delivery uncounted.
+    assert.deepEqual(seen, [1, 1]);
     assert.equal((await clock.drive(db.sessions("checkout").list())).length, 0);
     await clock.drive(handling.stop());
   });

@@ -21,7 +21,7 @@ export class RunningWork {
   readonly aborted: string[] = [];
   readonly ended: string[] = [];
   readonly errors: unknown[] = [];
-  readonly workers: { stop(): Promise<void> }[] = [];
+  readonly workers: { stop(): Promise<void>; setConcurrency(count: number): void }[] = [];
   /** The names of all work, sorted. */
   readonly names: readonly string[];
   readonly #db: Truba;

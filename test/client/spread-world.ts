@@ -109,13 +109,13 @@ export class SpreadWorld {
   static async run(
     hosts: string,
     body: (world: SpreadWorld) => Promise<void>,
-    setup: WorldSetup = {},
+    { maxMs = 120_000, ...setup }: WorldSetup & { readonly maxMs?: number } = {},
   ): Promise<void> {
     const world = new SpreadWorld(setup);
     try {
       await world.clock.drive(
         world.grow(hosts).then(() => body(world)),
-        { maxMs: 120_000 },
+        { maxMs },
       );
     } finally {
       for (const host of world.hosts) world.kill(host);

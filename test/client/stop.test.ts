@@ -22,10 +22,11 @@ interface Options {
 
 const quiet = { onError() {} };
 
-/** All work has a single attempt, so that a counted one shows. */
+/** By default all work has a single attempt, so that a counted one shows. */
 const kinds = {
   task: {
-    create: (db: Truba) => db.queue("work", { maxDeliveries: 1 }).create(),
+    create: (db: Truba, maxDeliveries = 1) => db.queue("work", { maxDeliveries }).create(),
+    attemptsUsed: async (db: Truba) => (await db.queue("work").peek())[0]?.deliveries,
     add: (db: Truba) => db.queue("work").push("x"),
     work: (db: Truba, body: Body, options?: Options) =>
       db
@@ -33,7 +34,8 @@ const kinds = {
         .work({ ...quiet, ...options }, (task, { signal }) => body(task.signal, signal)),
   },
   session: {
-    create: (db: Truba) => db.sessions("work", { repeats: 1 }).create(),
+    create: (db: Truba, repeats = 1) => db.sessions("work", { repeats }).create(),
+    attemptsUsed: async (db: Truba) => (await db.sessions("work").list())[0]?.repeats,
     add: (db: Truba) => db.sessions("work").start("x"),
     work: (db: Truba, body: Body, options?: Options) =>
       db.sessions("work").handle({ ...quiet, ...options }, async (session, { signal }) => {
@@ -43,6 +45,8 @@ const kinds = {
   },
   run: {
     create: () => Promise.resolve(),
+    attemptsUsed: async (db: Truba) =>
+      (await db.workflows("work").list({ state: "failed" })).length,
     add: (db: Truba) => db.workflows("work").start(null),
     work: (db: Truba, body: Body, options?: Options) =>
       db.workflows("work").work(quiet, (ctx) => {
@@ -137,7 +141,7 @@ for (const way of ways)
         test(`Q94: its timeout returns a ${name} uncounted, whose handler ${obeys ? "obeys" : "ignores"} its signal`, async () => {
           await using here = await world(way);
           const { db } = here;
-          await kind.create(db);
+          await kind.create(db, 2);
           await kind.add(db);
           let signal: AbortSignal | undefined;
           kind.work(db, (given) => {
@@ -147,6 +151,7 @@ for (const way of ways)
           await until(() => signal !== undefined);
           await db.stop({ timeout: 20 });
           assert.match(String(signal?.reason), /its stop has taken 20 ms/);
+          assert.equal(await kind.attemptsUsed(db), 0);
           let isRepeated = false;
           await using _ = kind.work(db, () => void (isRepeated = true));
           await until(() => isRepeated, "it is delivered again", 10_000);

@@ -218,7 +218,7 @@ suite("queues over broken connections", () => {
     await using db = await connect(proxy.address);
     await db.queue("default").push("x");
     proxy.loseAnswerTo("QUEUE.POP");
-    const task = await db.queue("default").pop({ wait: "10s", lease: "1h" });
+    const task = await db.queue("default").pop({ wait: "30s", lease: "2s" });
     assert.equal(proxy.lost, 1);
     assert.equal(task?.text(), "x");
     assert.equal(task?.deliveries, 2);

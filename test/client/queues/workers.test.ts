@@ -130,9 +130,9 @@ for (const way of ways) {
     });
 
     const skip = way === "in process" && "the lease outlasts the stall; see busy-handlers.test.ts";
-    test("onError reports a lease lost during the handler, once for each delivery", { skip }, () =>
+    test("onError reports a lease that was lost during the handler once", { skip }, () =>
       withoutStall(async () => {
-        const jobs = await here.queue(queue("blocked", { lease: "1h", maxDeliveries: 2 }));
+        const jobs = await here.queue(queue("blocked", { lease: "1h", maxDeliveries: 1 }));
         await jobs.push("x");
         const told: string[] = [];
         const onError = (error: unknown): void => void told.push((error as TrubaError).code);
@@ -141,13 +141,11 @@ for (const way of ways) {
           await task.extend("200ms");
           // Blocks the event loop, so that the lease cannot be extended.
           for (const endMs = performance.now() + 350; performance.now() < endMs;);
-          await sleep(5);
+          await until(async () => (await jobs.count()).dead === 1, "it is dead");
         });
-        await until(async () => (await jobs.count()).dead === 1, "it is dead");
-        // The loss of the first repeat is forgiven.
-        await until(() => told.length === 3, "all are told");
-        assert.deepEqual(told, ["LEASELOST", "LEASELOST", "LEASELOST"]);
+        await until(() => told.length > 0, "it is told");
         await worker.stop();
+        assert.deepEqual(told, ["LEASELOST"]);
       }),
     );
   });

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";
+import { limits } from "../../../src/base/limits.ts";
 import { queue } from "../../../src/client/definitions.ts";
 import type { Truba } from "../../../src/client/truba.ts";
 import { clientPort, tokenOf } from "../../server/ports.ts";
@@ -243,7 +244,7 @@ suite("leases in a spread cluster", () => {
       assert.equal(world.whoGot("QUEUE.COUNT"), "abcd");
     }));
 
-  test("a broken connection loses only the tasks and sessions held through it", () =>
+  test("a broken connection reclaims only the tasks and sessions held through it", () =>
     SpreadWorld.run(
       "abcd",
       async (world) => {
@@ -255,24 +256,19 @@ suite("leases in a spread cluster", () => {
         }
         const session = await db.sessions("order").new("x");
         const signals = tasks.map(({ signal }) => signal);
-        const lost = (): string =>
-          partitions
-            .flatMap((at) => (must(signals[at]).aborted ? [world.leaderOf(at)] : []))
-            .toSorted()
-            .join("");
+        const reclaims = () =>
+          ["QUEUE", "SESSION"].map((of) => world.whoGot(`${of}.RECLAIM`).length);
         world.network.cut("client", "c");
-        await world.pass(100);
-        assert.deepEqual([lost(), session.signal.aborted], ["c", false]);
-        world.network.cut("client", "a");
         await world.pass(500);
-        assert.deepEqual([lost(), session.signal.aborted], ["ac", true]);
-        const kept = must(tasks[world.ledElsewhere("a", "c", "d")]);
-        await kept.ack();
-        const cancelled = world.ledElsewhere("a", "b", "c");
-        await db.queue(nameOn(cancelled)).cancel(must(tasks[cancelled]).task);
-        await world.until(() => lost() === "acd");
-        const waiting = (await db.queues()).filter((one) => one.waiting > 0);
-        assert.equal(waiting.length, 2);
+        assert.deepEqual(reclaims(), [1, 0]);
+        world.network.cut("client", "a");
+        await world.pass(limits.reclaimGraceMs + 2_000);
+        assert.equal(reclaims()[1], 1);
+        assert.ok(![...signals, session.signal].some(({ aborted }) => aborted));
+        const cancelled = partitions.find((at) => world.leaderOf(at) === "c");
+        await db.queue(nameOn(must(cancelled))).cancel(must(tasks[must(cancelled)]).task);
+        await world.until(() => must(signals[must(cancelled)]).aborted);
+        assert.equal((await db.queues()).filter(({ leased }) => leased > 0).length, 3);
       },
       { kinds },
     ));

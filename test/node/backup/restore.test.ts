@@ -61,8 +61,17 @@ suite("a restored node", () => {
     await assertFilled(copy);
   });
 
+  test("Q105: a task whose only attempt had begun is dead after a restore", async () => {
+    await using world = await filledWorld();
+    await world.call("queue.pop", { queue: "q" });
+    await using copy = await restored(await backupOf(world));
+    const { waiting, dead } = await copy.call("queue.count", { queue: "q" });
+    assert.deepEqual([waiting, dead], [1, 1]);
+  });
+
   test("a restored node rejects old leases and epochs, and does not count them as attempts", async () => {
     await using world = await filledWorld();
+    await world.call("queue.alter", { queue: "q", maxDeliveries: 2 });
     const held = [world.owner(), detached];
     const tasks = [];
     const sessions = [];
