@@ -12,6 +12,9 @@
  * it fails the same way again, and a request that started at or after its first failed one has
  * succeeded. Earlier requests prove nothing: a handler that shuts down gracefully still answers
  * them.
+ *
+ * A proxy also answers 502 or 503 if the handler has read the request and then crashed. So these
+ * always count for work with a single attempt. Each such probe kills work, so the pauses double.
  */
 import type { Clock, Timer } from "../base/time/clock.ts";
 import { limits } from "../base/limits.ts";
@@ -32,6 +35,8 @@ export interface SentRequest {
   readonly key: string;
   readonly startMs: number;
   readonly isProbe: boolean;
+  /** Whether the handler must not get this work twice. */
+  readonly isOnlyAttempt: boolean;
 }
 
 export interface HandlerFaultReport {
@@ -63,6 +68,11 @@ const rateLimitGrowth = 1.25;
 
 function isRateLimit(trouble: HandlerFault): boolean {
   return trouble === "throttled" || trouble === "deferred";
+}
+
+/** Whether a request that was sent has used up the only attempt of its work. */
+function endsWork({ isOnlyAttempt }: SentRequest, trouble: HandlerFault): boolean {
+  return isOnlyAttempt && (trouble === "unavailable" || trouble === "unanswered");
 }
 
 function grownDelayMs({ trouble, delayMs }: FailedWork, isSuspect: boolean): number {
@@ -113,12 +123,12 @@ export class Breaker {
     this.#pauseFor(this.#pauseMs);
   }
 
-  sent(key: string): SentRequest {
+  sent(key: string, isOnlyAttempt = false): SentRequest {
     if (this.#turnMs === undefined) {
       this.#turnMs = this.#clock.monotonicMs();
       this.#clock.soon(() => (this.#turnMs = undefined));
     }
-    return { key, startMs: this.#turnMs, isProbe: this.isOpen };
+    return { key, startMs: this.#turnMs, isProbe: this.isOpen, isOnlyAttempt };
   }
 
   /** Records that the handler itself responded, with success or an error specific to this work. */
@@ -149,7 +159,7 @@ export class Breaker {
     const isOwnFault =
       isSuspect && !this.isOpen && (trouble === "unavailable" || trouble === "unanswered");
     if (!isOwnFault) this.#noteFault(sent, report);
-    const counts = isOwnFault || trouble === "unanswered";
+    const counts = isOwnFault || trouble === "unanswered" || endsWork(sent, trouble);
     // After an attempt that counts, the backoff of the work takes over.
     const grownMs = before && !counts ? grownDelayMs(before, isSuspect) : limits.probeMinMs;
     const delayMs = Math.max(grownMs, report.retryAfterMs, this.#stepAside(sent, report));
@@ -168,13 +178,14 @@ export class Breaker {
     return Math.min(limits.probeMinMs * 2 ** this.#probes, limits.probeMaxMs);
   }
 
-  #noteFault({ isProbe }: SentRequest, fault: HandlerFaultReport): void {
+  #noteFault(sent: SentRequest, fault: HandlerFaultReport): void {
     const pausesAll = fault.trouble === "unreachable" || fault.trouble === "deferred";
     const isLongRun = ++this.#consecutiveFailures >= limits.breakerFailuresCount;
     if (!(pausesAll || isLongRun || this.isOpen)) return;
-    const isNew = !this.isOpen || (pausesAll && this.#probes === undefined);
-    if (pausesAll) this.#probes ??= 0;
-    else if (isProbe) this.#probes = undefined;
+    const doubles = pausesAll || endsWork(sent, fault.trouble);
+    const isNew = !this.isOpen || (doubles && this.#probes === undefined);
+    if (doubles) this.#probes ??= 0;
+    else if (sent.isProbe) this.#probes = undefined;
     this.#pauseFor(Math.max(isNew ? this.#pauseMs : 0, pausesAll ? fault.retryAfterMs : 0));
     this.#reason = fault.reason;
     this.#onChange();

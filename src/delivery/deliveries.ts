@@ -14,12 +14,12 @@ import type { HandlerStatus } from "../protocol/node-status.ts";
 import { type Courier, Dispatcher } from "./dispatcher.ts";
 import type { Endpoint } from "./endpoint.ts";
 import { type HandlerSettings, RemoteHandler } from "./remote-handler.ts";
-import { SessionCourier } from "./session-courier.ts";
+import { type KindRules, SessionCourier } from "./session-courier.ts";
 import { TaskCourier } from "./task-courier.ts";
 
-/** A handler with its queue or kind. `silenceMs` determines how often a session is kept alive. */
+/** A handler with its queue or kind. */
 export type DeliveryRoute = HandlerSettings &
-  ({ readonly source: "kind"; readonly silenceMs: number } | { readonly source: "queue" });
+  (({ readonly source: "kind" } & KindRules) | { readonly source: "queue" });
 
 export class Deliveries {
   readonly #caller: Caller;
@@ -38,7 +38,7 @@ export class Deliveries {
       const handler = new RemoteHandler(caller, route, route.endpoint);
       const courier: Courier<unknown> =
         route.source === "kind"
-          ? new SessionCourier(caller, handler, route.silenceMs)
+          ? new SessionCourier(caller, handler, route)
           : new TaskCourier(caller, handler);
       return new Dispatcher(caller, handler, courier);
     });

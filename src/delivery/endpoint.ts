@@ -21,7 +21,7 @@ export interface Reply {
 
 /** The state of one attempt to send a request. */
 export interface SendAttempt {
-  /** Do not reuse an idle connection, because the handler may have closed them all. */
+  /** Do not reuse an idle connection, because the handler may be closing it. */
   readonly needsNewConnection: boolean;
   /** The endpoint sets this while it is connecting, when nothing can have reached the handler. */
   isConnecting: boolean;

@@ -9,7 +9,7 @@ import { ErrorReporter } from "../client/error-reporter.ts";
 import type { HandlerStatus } from "../protocol/node-status.ts";
 import { reasonOf } from "../protocol/reason.ts";
 import { Breaker, type HandlerFault, type Verdict } from "./breaker.ts";
-import type { Endpoint, Post, Reply, SendAttempt } from "./endpoint.ts";
+import type { Endpoint, Reply, SendAttempt } from "./endpoint.ts";
 import { FailedReply } from "./failed-reply.ts";
 import { type WebhookEvent, webhookPost } from "./webhook.ts";
 
@@ -40,6 +40,15 @@ class JudgedFailure extends Error {
 /** Whether a request failed for a reason unrelated to its work, so that it uses up no attempt. */
 export function isUncounted(error: unknown): boolean {
   return error instanceof JudgedFailure && !error.verdict.counts;
+}
+
+/** The task or session that a request is about. */
+export interface PostedWork {
+  readonly key: string;
+  /** The number of this attempt, from 1. */
+  readonly attempt: number;
+  /** Whether a failure that counts makes the work dead. */
+  readonly isLast: boolean;
 }
 
 /** A delivery that has failed. */
@@ -89,18 +98,20 @@ export class RemoteHandler {
   }
 
   /**
-   * Posts an event about the task or session `key`. Rejects unless the status is 2xx; see
-   * {@link isUncounted}. Aborting `lost` cancels the request.
+   * Posts an event, exactly once. Rejects unless the status is 2xx; see {@link isUncounted}.
+   * Aborting `lost` cancels the request.
    */
-  async ask(key: string, event: WebhookEvent, lost: AbortSignal): Promise<Reply> {
+  async ask(work: PostedWork, event: WebhookEvent, lost: AbortSignal): Promise<Reply> {
     lost.throwIfAborted();
     const { clock } = this.#caller;
     const post = webhookPost(event, this.keys, clock.wallMs());
     const attempt = new Attempt(clock, this.settings.timeoutMs, [{ signal: lost }]);
-    const sending = { needsNewConnection: false, isConnecting: false };
-    const sent = this.breaker.sent(key);
+    // A server that closes an idle connection as it is reused looks like a handler that has read
+    // the request and crashed. Both count, so work that would die of it takes no such risk.
+    const sending = { needsNewConnection: work.isLast, isConnecting: false };
+    const sent = this.breaker.sent(work.key, work.isLast && work.attempt === 1);
     try {
-      const reply = await attempt.run(() => this.#send(post, attempt.signal, sending));
+      const reply = await attempt.run(() => this.#endpoint.post(post, attempt.signal, sending));
       if (reply.status < 200 || reply.status > 299) throw new FailedReply(reply, clock.wallMs());
       this.breaker.answered(sent, true);
       return reply;
@@ -136,23 +147,6 @@ export class RemoteHandler {
     this.#endpoint.close();
   }
 
-  /** Retries once after a reset, because a server may close an idle connection as it is reused. */
-  async #send(post: Post, signal: AbortSignal, sending: SendAttempt): Promise<Reply> {
-    try {
-      return await this.#endpoint.post(post, signal, sending);
-    } catch (error) {
-      const code = systemErrorCode(error);
-      const isReset = code === "ECONNRESET" || code === "EPIPE";
-      if (signal.aborted || sending.isConnecting || !isReset) throw error;
-      const again = { needsNewConnection: true, isConnecting: false };
-      return await this.#endpoint.post(post, signal, again).catch((last: unknown) => {
-        // The first attempt may have crashed the handler. If the retry cannot connect, report the
-        // original error, which can count against the work.
-        throw troubleOf(last, again) === "unreachable" ? error : last;
-      });
-    }
-  }
-
   #changed(): void {
     const { logger } = this.#caller;
     const { isOpen, reason } = this.breaker;
@@ -167,10 +161,17 @@ export class RemoteHandler {
   }
 }
 
+/**
+ * With TLS 1.3, the server rejects a client certificate after the connection is established, but
+ * before it reads the request. Any other error of TLS may come while the response is on its way.
+ */
+const handshakeAlert =
+  /^ERR_SSL_.*ALERT_.*(?:CERTIFICATE|UNKNOWN_CA|ACCESS_DENIED|HANDSHAKE_FAILURE|DECRYPT_ERROR)/;
+
 function troubleOf(error: unknown, { isConnecting }: SendAttempt): HandlerFault | undefined {
   if (error instanceof FailedReply) return error.trouble;
-  // With TLS 1.3, a rejected client certificate is reported after the connection is established.
-  const isRefused = /^(?:ECONNREFUSED$|ERR_SSL_)/.test(systemErrorCode(error) ?? "");
+  const code = systemErrorCode(error) ?? "";
+  const isRefused = code === "ECONNREFUSED" || handshakeAlert.test(code);
   return isConnecting || isRefused ? "unreachable" : "unanswered";
 }
 

@@ -19,15 +19,25 @@ import { jsonBytes } from "./webhook.ts";
 /** With 202 the handler takes over the session as an ordinary client, using the delivered epoch. */
 const acceptedStatus = 202;
 
+/** The settings of a kind that its deliveries depend on. */
+export interface KindRules {
+  /** Determines how often a session is kept alive. */
+  readonly silenceMs: number;
+  /** 0 = unlimited. */
+  readonly maxRepeats: number;
+}
+
 export class SessionCourier implements Courier<DeliveredSession> {
   readonly #keeper: SessionKeeper;
   readonly #handler: RemoteHandler;
   readonly #touchEveryMs: number;
+  readonly #maxRepeats: number;
 
-  constructor(caller: Caller, handler: RemoteHandler, silenceMs: number) {
+  constructor(caller: Caller, handler: RemoteHandler, { silenceMs, maxRepeats }: KindRules) {
     this.#keeper = new SessionKeeper(caller);
     this.#handler = handler;
     this.#touchEveryMs = silenceMs / heartbeatsPerSilence;
+    this.#maxRepeats = maxRepeats || Infinity;
     caller.channel.onLoss?.((loss) => this.#keeper.disconnected(loss));
     caller.channel.onNotice?.((notice) => {
       if ("session" in notice) this.#keeper.noticed(notice);
@@ -58,6 +68,7 @@ export class SessionCourier implements Courier<DeliveredSession> {
     const keeper = this.#keeper;
     const { session, kind, epoch, repeats: attempt, createdAtMs: atMs, traceparent } = delivered;
     const records = delivered.records.map(jsonBytes);
+    const work = { key: session, attempt, isLast: attempt >= this.#maxRepeats };
     for (let step = 0; held.fate === "held"; step++) {
       // Another request has opened the breaker, so release the session until the handler recovers.
       if (step > 0 && this.#handler.breaker.isOpen) {
@@ -76,7 +87,7 @@ export class SessionCourier implements Courier<DeliveredSession> {
       // The creation time distinguishes the sessions of two databases that share a handler.
       const identity = [session, atMs, epoch, step];
       const event = { type: "session.due", identity, atMs, data, traceparent } as const;
-      const reply = await this.#handler.ask(session, event, held.signal);
+      const reply = await this.#handler.ask(work, event, held.signal);
       if (reply.status === acceptedStatus)
         return keeper.lose(
           held,

@@ -55,7 +55,8 @@ export class TaskCourier implements Courier<DeliveredTask> {
     const identity = [queue, task, pushedAtMs];
     const event = { type: "task.due", identity, atMs: pushedAtMs, data, traceparent } as const;
     try {
-      await this.#handler.ask(String(task), event, held.signal);
+      const work = { key: String(task), attempt, isLast: held.isLast };
+      await this.#handler.ask(work, event, held.signal);
     } catch (error) {
       held.mustBeHeld(queue);
       const delayMs = this.#handler.failed(error, { id: task, attempt }, held.backoff);

@@ -16,8 +16,11 @@ export interface EndpointSettings {
   readonly trust: Omit<TlsTrust, "serverName">;
 }
 
-/** Below the five seconds after which many servers close an idle connection. */
-const idleMs = 4_000;
+/**
+ * A request counts as an attempt if the server closes its connection just then. So this is below the
+ * shortest common limit, the two seconds of Gunicorn. Node lowers it if `Keep-Alive` asks for that.
+ */
+const idleMs = 1_500;
 
 /** The agents and headers, which are replaced when secrets are reloaded. */
 interface Transport {

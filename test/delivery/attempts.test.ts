@@ -28,12 +28,15 @@ async function workWorld(source: "tasks" | "sessions", attempts: number, setting
           (one) => ({ text: one.records.join(), attempts: one.repeats, reason: one.lastError }),
         );
   const done: string[] = [];
+  const numbers = new Set<number>();
   let timer: NodeJS.Timeout | undefined;
   return {
     here,
     status,
     all,
     done,
+    /** The attempt numbers of the requests that `serve` has seen. */
+    attempts: numbers,
     add: (...texts: string[]) =>
       isTasks ? mails.pushMany(texts) : Promise.all(texts.map((text) => here.jobs.start(text))),
     cancel: ({ data }: Received) =>
@@ -42,7 +45,8 @@ async function workWorld(source: "tasks" | "sessions", attempts: number, setting
     serve(answer: (text: string) => number | [number, object] | undefined): void {
       clearInterval(timer);
       timer = setInterval(() => {
-        for (const { body, response } of here.inbox.splice(0)) {
+        for (const { body, data, response } of here.inbox.splice(0)) {
+          numbers.add(data.attempt);
           const text = must(/"text":"(.*?)"/.exec(body)?.[1]);
           const [code, headers] = [answer(text)].flat() as [number?, Record<string, string>?];
           if (code === 200) done.push(text);
@@ -62,7 +66,7 @@ for (const source of ["tasks", "sessions"] as const) {
     test("a 500 and a dropped connection count as attempts, and the reason quotes the error page", async () => {
       await using work = await workWorld(source, 2);
       await work.add("a");
-      for (let tries = 0; tries < 2; tries++) (await work.here.next()).response.destroy();
+      (await work.here.next()).response.destroy();
       const page = "<html><head><style>p{}</style></head><pre>card &quot;7&quot; declined</pre>";
       (await work.here.next()).response.writeHead(500).end(page);
       await until(async () => (await work.all("dead")).length === 1);
@@ -103,7 +107,8 @@ for (const source of ["tasks", "sessions"] as const) {
     const answers = [429, [503, { "retry-after": "0" }], 502, 410, 503] as const;
     for (const answer of answers) {
       test(`status ${JSON.stringify(answer)} for every request uses up no attempts`, async () => {
-        await using work = await workWorld(source, 1);
+        const isProxy = typeof answer === "number" && answer !== 429;
+        await using work = await workWorld(source, isProxy ? 2 : 1);
         work.serve(() => answer as never);
         await work.add(...numerals(8));
         await until(() => !work.status().up, "it is paused");
@@ -112,8 +117,19 @@ for (const source of ["tasks", "sessions"] as const) {
         await until(() => work.status().requests > requests, "it is probed");
         work.serve(() => 200);
         await until(() => work.done.length === 8, "all is done", 10_000);
+        assert.deepEqual([...work.attempts], [1]);
       });
     }
+
+    for (const status of [410, 502, 503])
+      test(`status ${status} uses up an only attempt, since the handler may have read the request`, async () => {
+        await using work = await workWorld(source, 1);
+        await work.add("a");
+        (await work.here.next()).response.writeHead(status).end();
+        await until(async () => (await work.all("dead")).length + work.here.inbox.length > 0);
+        const reason = `the handler answered ${status}`;
+        assert.deepEqual(await work.all("dead"), [{ text: "a", attempts: 1, reason }]);
+      });
 
     test("Retry-After pauses all work, also after an earlier request succeeds", async () => {
       await using work = await workWorld(source, 1);
@@ -165,16 +181,20 @@ for (const source of ["tasks", "sessions"] as const) {
       assert.deepEqual([work.status().up, work.status().failures], [true, 0]);
     });
 
-    test("the retry after a connection reset uses a new connection", async () => {
-      await using work = await workWorld(source, 1);
+    test("a reset counts on a reused connection too, and a last attempt gets a new one", async () => {
+      await using work = await workWorld(source, 2);
       await work.add(...numerals(3));
       await until(() => work.here.inbox.length === 3);
-      const stale = new Set(work.here.inbox.map(({ response }) => response.socket));
+      const idle = new Set(work.here.inbox.map(({ response }) => response.socket));
       for (const request of work.here.inbox.splice(0)) request.answer({ delete: true });
       await until(() => work.status().requests === 3);
       await work.add("a");
       (await work.here.next()).response.socket?.resetAndDestroy();
-      assert.equal(stale.has((await work.here.next()).response.socket), false);
+      const { data, response } = await work.here.next();
+      assert.deepEqual([data.attempt, idle.has(response.socket)], [2, false]);
+      response.socket?.resetAndDestroy();
+      await until(async () => (await work.all("dead")).length === 1);
+      assert.deepEqual(work.here.inbox, []);
     });
   });
 }

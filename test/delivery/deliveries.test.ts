@@ -3,7 +3,9 @@
  * node failures.
  */
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import type { ServerResponse } from "node:http";
+import type { Socket } from "node:net";
 import { suite, test, type TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Webhook } from "standardwebhooks";
@@ -113,18 +115,17 @@ suite("handlers over HTTP: sessions", () => {
     );
   });
 
-  test("a step resent after a reset keeps its webhook-id, and the next epoch gets a new one", async () => {
+  test("a step is not resent after a reset, and the next epoch gets a new webhook-id", async () => {
     await using here = await deliveryWorld();
     await here.jobs.start();
     const ids: unknown[] = [];
-    for (const attempt of [1, 1, 2]) {
+    for (const attempt of [1, 2]) {
       const { headers, data, response } = await here.next();
       assert.equal(data.attempt, attempt);
       ids.push(headers["webhook-id"]);
       response.destroy();
     }
-    assert.equal(ids[0], ids[1]);
-    assert.notEqual(ids[1], ids[2]);
+    assert.notEqual(ids[0], ids[1]);
   });
 
   test("an invalid response changes no record, and becomes the dead session's last error", async () => {
@@ -298,6 +299,27 @@ suite("handlers over HTTP: sessions", () => {
     await until(() => wary.deliveries.status()[0]?.up === false, "the handler is paused");
     assert.match(wary.deliveries.status()[0]?.reason ?? "", /certificate/);
     assert.equal((await wary.seen(id, "stored")).repeats, 0);
+    await using nameless = await deliveryWorld({ kind: { repeats: 1, ca: "ca" }, files, tls });
+    const refused = await nameless.jobs.start();
+    await until(() => nameless.deliveries.status()[0]?.up === false, "the handler is paused");
+    assert.match(nameless.deliveries.status()[0]?.reason ?? "", /certificate required/);
+    assert.equal((await nameless.seen(refused, "stored")).repeats, 0);
+  });
+
+  test("an error of TLS after the request counts as an attempt", { skip: noOpenssl }, async () => {
+    using issued = new Certificates();
+    await using here = await deliveryWorld({
+      kind: { repeats: 1, ca: "ca" },
+      files: { ca: issued.authority.certificate },
+      tls: { cert: issued.server.certificate, key: issued.server.key },
+    });
+    const accepted = once(here.server, "connection");
+    const id = await here.jobs.start();
+    const [plain] = (await accepted) as [Socket];
+    await here.next();
+    // A record of application data that cannot be decrypted.
+    plain.write(Buffer.concat([Buffer.from("1703030020", "hex"), Buffer.alloc(32)]));
+    assert.match(must((await here.seen(id, "dead")).lastError), /bad record mac/);
   });
 });
 

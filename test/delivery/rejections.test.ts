@@ -12,19 +12,20 @@ import { keepAlive } from "../support/node-builder.ts";
 
 type Answer = number | Pick<Reply, "status" | "retryAfter">;
 
-/** A handler with the default settings, whose work has a single attempt. */
-async function scene(source: "queue" | "kind", answer: (text: string) => Answer) {
+/** A handler with the default settings. */
+async function scene(source: "queue" | "kind", answer: (text: string) => Answer, attempts = 2) {
   const alive = keepAlive();
   const opened = await sampleWorld();
   const { db } = opened;
   const { clock, node } = opened.world;
-  const tasks = db.queue("work", { maxDeliveries: 1 });
-  const sessions = db.sessions("work", { repeats: 1 });
+  const tasks = db.queue("work", { maxDeliveries: attempts });
+  const sessions = db.sessions("work", { repeats: attempts });
   await Promise.all([tasks.create(), sessions.create()]);
-  const seen = { requests: 0, done: 0 };
+  const seen = { requests: 0, done: 0, secondAttempts: 0 };
   const post = async ({ body }: { body: Buffer }): Promise<Reply> => {
     const given = answer(/"text":"(\w+)"/.exec(body.toString())?.[1] ?? "");
     seen.requests++;
+    if (body.includes('"attempt":2,')) seen.secondAttempts++;
     await delay(clock, 5);
     if (given === 200) seen.done++;
     const reply = typeof given === "number" ? { status: given } : given;
@@ -34,7 +35,15 @@ async function scene(source: "queue" | "kind", answer: (text: string) => Answer)
   const deliveries = new Deliveries(
     { clock, random: new SeededRandom(1), logger: silentLogger },
     new LocalChannel(node, clock, () => Promise.resolve()),
-    [{ ...settings, source, silenceMs: 30_000, endpoint: { post, close() {} } }],
+    [
+      {
+        ...settings,
+        source,
+        silenceMs: 30_000,
+        maxRepeats: attempts,
+        endpoint: { post, close() {} },
+      },
+    ],
   );
   deliveries.run();
   return {
@@ -71,15 +80,15 @@ for (const source of ["queue", "kind"] as const)
           await it.clock.advance("10s");
           assert.equal(it.seen.done, 100 + i);
         }
-        assert.equal((await it.deadCount()) > 0, status !== 429);
+        assert.equal(it.seen.secondAttempts > 0, status !== 429);
       });
 
-    test("30 minutes of 503 kill nothing, and cause at most 20 requests a second", async () => {
+    test("30 minutes of 503 use up no attempt, and cause at most 20 requests a second", async () => {
       let status = 503;
       await using it = await scene(source, () => status);
       await it.add(50, "any");
       await it.clock.advance("30m");
-      assert.deepEqual([await it.deadCount(), it.status()?.up], [0, false]);
+      assert.deepEqual([it.seen.secondAttempts, it.status()?.up], [0, false]);
       assert.ok(it.seen.requests <= 20 * 1_800);
       status = 200;
       await it.clock.advance("15s");
@@ -108,6 +117,20 @@ for (const source of ["queue", "kind"] as const)
         assert.equal(await it.deadCount(), 1);
       });
 
+    for (const outage of [502, 504])
+      test(`a minute of ${outage} kills little of a backlog whose work has a single attempt`, async () => {
+        let status = outage;
+        await using it = await scene(source, () => status, 1);
+        await it.add(500, "any");
+        await it.clock.advance("1m");
+        status = 200;
+        await it.clock.advance("1m");
+        const deadCount = await it.deadCount();
+        assert.deepEqual([it.seen.requests, it.seen.done + deadCount], [500, 500]);
+        // Those in flight when it began, and one for each probe.
+        assert.ok(deadCount <= 2 * 16 + 16, `${deadCount} are dead`);
+      });
+
     test("a large backlog causes at most 20 requests a second too", async () => {
       await using it = await scene(source, () => 429);
       await it.add(1_000, "any");
@@ -134,7 +157,7 @@ for (const source of ["queue", "kind"] as const)
       assert.equal(earlyCount, 120);
     });
 
-    test("the work that one outage has delayed does not die in the next", async () => {
+    test("the work that one outage has delayed uses up no attempt in the next", async () => {
       let status = 502;
       await using it = await scene(source, () => status);
       await it.add(300, "any");
@@ -143,7 +166,7 @@ for (const source of ["queue", "kind"] as const)
         status = next;
       }
       await it.clock.advance("2m");
-      assert.deepEqual([await it.deadCount(), it.seen.done], [0, 300]);
+      assert.deepEqual([it.seen.secondAttempts, it.seen.done], [0, 300]);
     });
 
     test("after ten minutes of Retry-After, all work is done within three more", async () => {

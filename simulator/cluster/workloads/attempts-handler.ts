@@ -20,6 +20,8 @@ export interface Job {
   readonly nature: Nature;
   readonly enteredMs: number;
   isDone: boolean;
+  /** The highest attempt that was posted. */
+  attempt?: number;
 }
 
 export function isPoison({ nature }: Job): boolean {
@@ -46,8 +48,9 @@ export class AttemptsHandler {
     this.#perWindow = pick(random, [8, 15, Infinity]);
   }
 
-  beginOutage(): void {
-    const statuses = [410, 502, 503].map((status) => ({ status }));
+  /** A proxy's status uses up an only attempt, so such jobs meet only refused connections. */
+  beginOutage(hasOneAttempt: boolean): void {
+    const statuses = hasOneAttempt ? [] : [410, 502, 503].map((status) => ({ status }));
     this.#outage = pick<Outcome>(this.#random, ["refused", "refused", ...statuses]);
     this.downUntilMs = this.#time.monotonicMs() + 1_000 + randomBelow(this.#random, 8_000);
   }
@@ -73,6 +76,8 @@ export class AttemptsHandler {
         const job = this.jobOf(/"text":"(\d+)"/.exec(body.toString())?.[1] ?? "");
         const outcome = this.#outcome(job);
         signal.addEventListener("abort", () => reject(signal.reason as Error));
+        const { attempt } = (JSON.parse(body.toString()) as { data: { attempt: number } }).data;
+        job.attempt = Math.max(job.attempt ?? 0, attempt);
         if (outcome === "hangs") return;
         const isWork = outcome !== "refused" && outcome.status === 200;
         clock.after(isWork ? this.#workMs(job) : 2, () => {

@@ -3,7 +3,7 @@
  * go to HTTP handlers and to workers on every node, among poison jobs, throttling, outages and
  * orderly restarts. No process crashes, since a crash counts as an attempt.
  *
- *   A1  work that never failed is never dead
+ *   A1  work that never failed is never dead, and an HTTP handler gets it as attempt 1
  *   A2  poison work ends dead, with a reason
  *   A3  good work keeps making progress
  */
@@ -113,6 +113,8 @@ export class AttemptsWorkload {
     }
     for (const job of this.#open) {
       const waitedMs = nowMs - Math.max(job.enteredMs, this.#handler.downUntilMs);
+      if (!isPoison(job) && (job.attempt ?? 1) > 1)
+        throw violation("A1", job, "never failed, and has used up an attempt");
       if (job.isDone) this.#open.delete(job);
       else if (!isPoison(job) && waitedMs > goodMaxMs)
         throw violation("A3", job, `has waited ${waitedMs} ms for a handler that works`);
@@ -173,8 +175,9 @@ export class AttemptsWorkload {
     const channel = () => new LocalChannel(node, clock, () => Promise.resolve());
     const endpoint = this.#handler.endpoint(clock);
     const route = { name: "posted", keys: [], timeoutMs, concurrency: 8, delayMs, endpoint };
+    const { silenceMs, maxRepeats } = must(this.#cluster.swarm.kinds[0]);
     const deliveries = new Deliveries(world, channel(), [
-      { ...route, source: "kind", silenceMs: kindDefaults.silenceMs },
+      { ...route, source: "kind", silenceMs, maxRepeats },
       { ...route, source: "queue" },
     ]);
     this.#deliveries.set(node, deliveries);
@@ -186,8 +189,7 @@ export class AttemptsWorkload {
         await this.#handler.work(clock, records.join());
         return { delete: true };
       });
-      const maxDeliveries = this.#cluster.swarm.kinds[0]?.maxRepeats ?? 0;
-      const created = { queue: "worked", maxDeliveries, ifAbsent: true };
+      const created = { queue: "worked", maxDeliveries: maxRepeats, ifAbsent: true };
       await node.requests.call("queue.create", created, { owner: detached });
       db.queue("worked").work(options, (task) => this.#handler.work(clock, task.text()));
     };
@@ -217,7 +219,7 @@ export class AttemptsWorkload {
     for (let pauseMs = 3_000; ; pauseMs = 25_000) {
       await delay(time, pauseMs + randomBelow(this.#random, 10_000));
       if (!this.#isInjectingFaults) return;
-      this.#handler.beginOutage();
+      this.#handler.beginOutage(this.#cluster.swarm.kinds[0]?.maxRepeats === 1);
       trace.say("fault", -1, `the handler is down until ${this.#handler.downUntilMs}`);
     }
   }

@@ -134,7 +134,7 @@ export class HandlerWorkload {
     channel.checks = this.#checks;
     const world = { clock, random: new SeededRandom(this.#random.u32()), logger: silentLogger };
     const deliveries = new Deliveries(world, channel, [
-      { ...route(), source: "kind", silenceMs: holdMs },
+      { ...route(), source: "kind", silenceMs: holdMs, maxRepeats: 0 },
       { ...route(), source: "queue" },
     ]);
     clock.soon(() => deliveries.run());

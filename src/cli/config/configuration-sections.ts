@@ -164,7 +164,13 @@ class SectionReader {
       });
       const handler = this.#handlerReader.read({ title, settings: value.settings, values: kind });
       if (handler !== undefined)
-        this.handlers.push({ ...handler, source: "kind", name: key, silenceMs: kind.silence });
+        this.handlers.push({
+          ...handler,
+          source: "kind",
+          name: key,
+          silenceMs: kind.silence,
+          maxRepeats: kind.repeats,
+        });
     }
     return kinds;
   }
