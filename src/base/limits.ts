@@ -695,6 +695,11 @@ export const limits = {
   connectionsMaxCount: 12_000,
   /** The node stops reading from a connection that has this many unanswered requests. */
   connectionPendingMaxCount: 16_384,
+  /**
+   * A write without a request id on the client port gets
+   * [an error](../guides/from-redis.md#slow-writes) after this long, before its client resends it.
+   */
+  writeReplyMaxMs: 3_500,
   /** The node stops reading from a connection that has this much unread output. */
   connectionOutputPauseBytes: 1_048_576,
   /** Maximum total size of the values in a multi-record read. A larger read is rejected. */

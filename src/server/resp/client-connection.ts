@@ -13,6 +13,7 @@ import { type ErrorOutcome, type Outcome, done, outcomeOf } from "../../machines
 import { cacheMiss } from "../../values/answer-values.ts";
 import { Admission } from "./admission.ts";
 import { ForwardedReads } from "./forwarded-reads.ts";
+import { ReplyDeadline, unfinishedRead, unstartedWrite } from "./reply-deadline.ts";
 import { ReplyQueue, type TurnRead } from "./reply-queue.ts";
 import { type ReadScope, RequestOrder } from "./request-order.ts";
 import type { ListedClient, ServerContext } from "../server-context.ts";
@@ -41,6 +42,8 @@ export interface ConnectionParts {
 
 /** A request that cannot be processed yet. */
 interface HeldRequest {
+  /** If set, `take` calls {@link ClientConnection.maybeRefuseWrite} first. */
+  readonly isWrite?: boolean;
   ready(): boolean;
   take(): void;
 }
@@ -68,6 +71,7 @@ export abstract class ClientConnection implements Reader, ListedClient {
   arrivingSinceMs: number | undefined;
   readonly #answered: ConnectionParts["answered"];
   readonly #connection: Connection;
+  readonly #deadline: ReplyDeadline = new ReplyDeadline(this);
   #held: HeldRequest | undefined;
   #forwardedReads: ForwardedReads | undefined;
   #marked = false;
@@ -143,6 +147,11 @@ export abstract class ClientConnection implements Reader, ListedClient {
     return this.#closed;
   }
 
+  /** Whether the next reply waits for the node, and neither on purpose nor for the client. */
+  get waitsForNode(): boolean {
+    return this.queue.length > 0 ? this.queue.mayGiveUp : this.#held?.isWrite === true;
+  }
+
   /** Whether so much output is unread that pushes should wait. */
   get full(): boolean {
     return this.unreadBytes > limits.connectionOutputPauseBytes || !this.admitsAnswer();
@@ -152,6 +161,7 @@ export abstract class ClientConnection implements Reader, ListedClient {
   data(chunk: Uint8Array): void {
     // Input after QUIT or a protocol error is discarded.
     if (this.#ending) return;
+    this.#deadline.received();
     this.decoder.push(chunk);
     this.#read();
   }
@@ -221,7 +231,17 @@ export abstract class ClientConnection implements Reader, ListedClient {
 
   /** Like {@link hold}, until {@link mayWrite} is true. */
   holdWrite(take: () => void, slot?: number): void {
-    this.hold({ ready: () => this.mayWrite(slot), take });
+    this.hold({ isWrite: true, ready: () => this.mayWrite(slot), take });
+  }
+
+  /**
+   * Call it before a write is held or submitted. Refuses the write if it has waited too long, and
+   * otherwise starts the deadline if it needs one; see reply-deadline.ts.
+   */
+  maybeRefuseWrite(needsDeadline: boolean): boolean {
+    if (this.#deadline.isMissed) this.refuse(unstartedWrite);
+    else if (needsDeadline) this.#deadline.start();
+    return this.#deadline.isMissed;
   }
 
   /** Queues an error reply in request order. */
@@ -267,7 +287,7 @@ export abstract class ClientConnection implements Reader, ListedClient {
       else if (queried !== undefined) queried();
       else if (!maybeRead(ways)) {
         needsDisk = true;
-        return void begin(this.queue.expectAgain(answer));
+        return void begin(this.queue.expectAgain(answer, unfinishedRead));
       }
       if (holdsWrites) this.order.readDone(scope);
     };
@@ -291,12 +311,13 @@ export abstract class ClientConnection implements Reader, ListedClient {
           outcome = outcomeOf(error);
         }
       }
+      if (this.queue.isAnswered(tag)) return;
       if (outcome.kind === "error" || this.keepsTurn(() => void begin(tag)))
         this.settleRead(tag, outcome);
       else queried = undefined;
     };
     if (barrier === undefined) this.queue.inTurn(answer);
-    else this.queue.expectInTurn((tag) => void begin(tag), answer);
+    else this.queue.expectInTurn((tag) => void begin(tag), answer, unfinishedRead);
   }
 
   /**
@@ -386,6 +407,7 @@ export abstract class ClientConnection implements Reader, ListedClient {
   connectionClosed(): void {
     this.#closed = true;
     this.#held = undefined;
+    this.#deadline.stop();
     this.context.unread.forget(this);
   }
 
@@ -410,7 +432,8 @@ export abstract class ClientConnection implements Reader, ListedClient {
   }
 
   #maybeResume(): void {
-    if (this.#held?.ready() === false) return;
+    const isRefused = this.#deadline.isMissed && this.#held?.isWrite === true;
+    if (!isRefused && this.#held?.ready() === false) return;
     if (this.queue.length > limits.connectionPendingMaxCount / 2) return;
     if (this.#connection.bufferedBytes > limits.connectionOutputPauseBytes) return;
     this.#paused = false;

@@ -4,7 +4,12 @@
  */
 import { TrubaError } from "../../base/errors.ts";
 import type { Operation } from "../../machines/operation.ts";
-import { type Outcome, type ValueOutcome, outcomeOf } from "../../machines/outcome.ts";
+import {
+  type ErrorOutcome,
+  type Outcome,
+  type ValueOutcome,
+  outcomeOf,
+} from "../../machines/outcome.ts";
 import type { OutcomeSink } from "../../partition/answer.ts";
 import type { RespWriter } from "../../protocol/resp/resp-writer.ts";
 import type { NeededRole } from "../access.ts";
@@ -133,6 +138,10 @@ export interface PreparedRequest {
   readonly holdsWrites?: boolean;
   /** The maximum size of the reply. */
   readonly answerMaxBytes: number;
+  /** The reply at the connection's deadline. A request that waits on purpose has none. */
+  readonly overdue: ErrorOutcome | undefined;
+  /** For a pop or take: the request, with which its items can be given back. */
+  readonly source?: object | undefined;
   /** Starts the request; `sink` gets the outcome. Returns a cancel function. Throws TrubaError. */
   begin(requestId: string | undefined, sink: OutcomeSink, tag: number): (() => void) | undefined;
 }

@@ -17,6 +17,7 @@ import {
 } from "../../machines/outcome.ts";
 import type { Node } from "../../node/node.ts";
 import { type RecordAnswer, type RecordRead, queryTogether } from "../record-query.ts";
+import { unfinishedRead } from "./reply-deadline.ts";
 import type { ReplyQueue } from "./reply-queue.ts";
 import type { ReadScope, RequestOrder } from "./request-order.ts";
 
@@ -70,19 +71,28 @@ export class ForwardedReads {
     this.#waiting.push(waiting);
     order.writeAnywhere();
     order.blockWrites(scope);
-    waiting.tag = queue.expectInTurn(this.#begin, (outcome) => {
+    const answer = (outcome: Outcome): void => {
       order.readDone(scope);
+      if (outcome === unfinishedRead) {
+        this.#waiting.shift();
+        this.#hasTurn = false;
+      }
       if (outcome.kind === "error") this.#client.writeError(outcome);
       else render(waiting.records);
-    });
+    };
+    waiting.tag = queue.expectInTurn(this.#begin, answer, unfinishedRead);
   }
 
   async #run(): Promise<void> {
     this.#isRunning = true;
     // Yield so that the rest of the buffered input can join the first batch.
     await Promise.resolve();
-    while (this.#hasTurn && !this.#client.closed)
-      this.#answer(await queryTogether(this.#client.context.node, this.#ready()));
+    while (this.#hasTurn && !this.#client.closed) {
+      const [first] = this.#waiting;
+      const answers = await queryTogether(this.#client.context.node, this.#ready());
+      // If the first read was given up meanwhile, the remaining ones are sent again.
+      if (this.#waiting[0] === first) this.#answer(answers);
+    }
     this.#isRunning = false;
   }
 

@@ -33,6 +33,7 @@ import { byteText } from "../../protocol/resp/resp-writer.ts";
 import { cacheMiss } from "../../values/answer-values.ts";
 import type { NeededRole } from "../access.ts";
 import { ClientConnection } from "./client-connection.ts";
+import { unconfirmedWrite } from "./reply-deadline.ts";
 import { heartbeatOf } from "../status/heartbeat.ts";
 import { queryRecords } from "../record-query.ts";
 import { missesCache, viewRecord } from "../record-read.ts";
@@ -160,6 +161,7 @@ export class LineConnection extends ClientConnection {
     const operation = verb === "SET" ? record.set(buffer, restStart, restEnd) : record.delete();
     const requestId = idEnd > idStart ? Buffer.from(buffer.subarray(idStart, idEnd)) : undefined;
     if (requestId !== undefined) checkRequestId(requestId);
+    if (this.maybeRefuseWrite(requestId === undefined)) return;
     const { idRoom } = this.context.node.requests;
     if (this.order.blocksWrite(operation.slot) || !this.admits(operation.slot))
       this.holdWrite(this.#retry(line, hasWaited), operation.slot);
@@ -180,7 +182,7 @@ export class LineConnection extends ClientConnection {
     const route = this.context.node.routeOf(operation.slot);
     const { cluster, requests } = this.context.node;
     let { replicas } = cluster;
-    const tag = queue.expect((outcome) => this.#render(outcome, replicas));
+    const tag = queue.expect((outcome) => this.#render(outcome, replicas), unconfirmedWrite);
     // The reply reports the replica count, so wait briefly for replicas beyond the majority.
     const counting = {
       settle: (_tag: number, outcome: Outcome): void => {

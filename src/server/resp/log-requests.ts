@@ -10,6 +10,7 @@ import { type Outcome, errorOutcome, itemsCount, outcomeOf } from "../../machine
 import type { OutcomeSink } from "../../partition/answer.ts";
 import type { ClientConnection } from "./client-connection.ts";
 import type { PreparedRequest } from "./command.ts";
+import { unconfirmedWrite } from "./reply-deadline.ts";
 import type { Render } from "./reply-queue.ts";
 
 export class LogRequests {
@@ -26,9 +27,22 @@ export class LogRequests {
     | undefined;
   /** After end of input the client cannot acknowledge work, so blocking takes are rejected. */
   #inputEnded = false;
+  /** By tag: the sources of the pops and takes that were given up, until their items are back. */
+  readonly #givenUp = new Map<number, object>();
+  #onGivenBack: (() => void) | undefined;
+  readonly #takeSink: OutcomeSink = {
+    settle: (tag, outcome) => {
+      const source = this.#givenUp.get(tag);
+      if (source === undefined) return this.#client.queue.settle(tag, outcome);
+      this.#client.context.node.requests.takes.giveBack(source, outcome, () => {
+        this.#givenUp.delete(tag);
+        if (this.#givenUp.size === 0) this.#onGivenBack?.();
+      });
+    },
+  };
   readonly #waitingSink: OutcomeSink = {
     settle: (tag, outcome) => {
-      this.#client.queue.settle(tag, outcome);
+      this.#takeSink.settle(tag, outcome);
       // Nothing was delivered, so the node may not run a turn that flushes the reply.
       if (itemsCount(outcome) === 0) this.#client.flush();
     },
@@ -47,8 +61,11 @@ export class LogRequests {
 
   /** Starts a request as soon as it is allowed to run. `render` writes its reply. */
   take(request: PreparedRequest, requestId: string | undefined, render: Render): void {
+    const needsDeadline = requestId === undefined && request.overdue === unconfirmedWrite;
+    if (this.#client.maybeRefuseWrite(needsDeadline)) return;
     if (this.#client.order.blocksWrite(request.scope) || !this.#hasRoom(request)) {
       this.#client.hold({
+        isWrite: true,
         ready: () => !this.#client.order.blocksWrite("all") && this.#hasRoom(request),
         take: () => this.take(request, requestId, render),
       });
@@ -60,12 +77,15 @@ export class LogRequests {
       this.#answersBytes -= request.answerMaxBytes;
       if (request.waits) this.#waiting = undefined;
       if (request.holdsWrites === true) this.#client.order.readDone(request.scope);
+      if (outcome === unconfirmedWrite && request.source !== undefined)
+        this.#givenUp.set(tag, request.source);
       render(outcome);
     };
-    if (request.waits) this.#waitInTurn(request, requestId, answer);
+    let tag = 0;
+    if (request.waits) tag = this.#waitInTurn(request, requestId, answer);
     else {
       if (request.holdsWrites === true) this.#client.order.blockWrites(request.scope);
-      const tag = queue.expect(answer);
+      tag = queue.expect(answer, request.overdue);
       this.#begin(request, requestId, tag);
     }
     if (request.onlyReads !== true) this.#client.order.noteWritten(request.scope);
@@ -76,6 +96,15 @@ export class LogRequests {
   giveUp(): void {
     this.#waiting?.giveUp?.();
     this.#waiting = undefined;
+  }
+
+  /**
+   * Calls `release` once no pop or take that was given up can hold work. Releasing a closed
+   * connection's work any earlier would count an attempt for items that its client never got.
+   */
+  afterGiveBacks(release: () => void): void {
+    if (this.#givenUp.size === 0) release();
+    else this.#onGivenBack = release;
   }
 
   /** Rejects the blocking take and later ones, since the client cannot acknowledge tasks. */
@@ -96,13 +125,17 @@ export class LogRequests {
     return this.#answersBytes + answerMaxBytes <= limits.answerMaxBytes;
   }
 
-  #waitInTurn(request: PreparedRequest, requestId: string | undefined, answer: Render): void {
+  #waitInTurn(request: PreparedRequest, requestId: string | undefined, answer: Render): number {
     this.#client.order.blockWrites(request.scope);
-    this.#client.queue.expectInTurn((tag) => {
-      if (request.holdsWrites !== true) this.#client.order.readDone(request.scope);
-      // Do not take work for a closed connection.
-      if (!this.#client.closed) this.#begin(request, requestId, tag);
-    }, answer);
+    return this.#client.queue.expectInTurn(
+      (tag) => {
+        if (request.holdsWrites !== true) this.#client.order.readDone(request.scope);
+        // Do not take work for a closed connection.
+        if (!this.#client.closed) this.#begin(request, requestId, tag);
+      },
+      answer,
+      request.overdue,
+    );
   }
 
   #begin(request: PreparedRequest, requestId: string | undefined, tag: number): void {
@@ -112,7 +145,7 @@ export class LogRequests {
       return;
     }
     try {
-      const sink = request.answerMaxBytes === 0 ? this.#adminSink : queue;
+      const sink = request.answerMaxBytes === 0 ? this.#adminSink : this.#takeSink;
       const giveUp = request.begin(requestId, request.waits ? this.#waitingSink : sink, tag);
       if (request.waits) this.#waiting = { tag, request, giveUp };
     } catch (error) {

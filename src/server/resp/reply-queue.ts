@@ -3,7 +3,7 @@
  * replies wait for it. A read runs only at the head of the queue, so it sees earlier writes.
  */
 import { must } from "../../base/assert.ts";
-import type { Outcome } from "../../machines/outcome.ts";
+import type { ErrorOutcome, Outcome } from "../../machines/outcome.ts";
 import type { OutcomeSink } from "../../partition/answer.ts";
 
 /** Writes the reply for an outcome. */
@@ -23,9 +23,14 @@ interface ReplyEntry {
   readonly render: Render | undefined;
   /** Runs after all earlier replies. An entry with `render` then waits for its outcome. */
   run: (() => void) | undefined;
+  /** The outcome if the request is given up. Without one, it may take any time. */
+  readonly overdue: ErrorOutcome | undefined;
+  readonly arrivedMs: number;
 }
 
 export class ReplyQueue implements OutcomeSink {
+  /** When the input of the next entries arrived, in the time of reply-deadline.ts. */
+  arrivedMs = 0;
   /** Entries from `#head` on are pending. Earlier ones are cleared, since replies can be large. */
   #entries: (ReplyEntry | undefined)[] = [];
   #head = 0;
@@ -47,37 +52,71 @@ export class ReplyQueue implements OutcomeSink {
     return this.#entries.length - this.#head;
   }
 
-  /** Reserves an entry for an outcome, and returns the tag to settle it with. */
-  expect(render: Render): number {
-    this.#entries.push({ outcome: undefined, render, run: undefined });
+  /** Reserves an entry, and returns the tag to settle it with. See {@link giveUp} for `overdue`. */
+  expect(render: Render, overdue?: ErrorOutcome): number {
+    const { arrivedMs } = this;
+    this.#entries.push({ outcome: undefined, render, run: undefined, overdue, arrivedMs });
     return this.#base + this.#entries.length - 1;
   }
 
   /** Runs `task`, which writes a reply, after all earlier replies (immediately if none). */
   inTurn(task: () => void): void {
     if (this.length === 0) task();
-    else this.#entries.push({ outcome: undefined, render: undefined, run: task });
+    else
+      this.#entries.push({
+        outcome: undefined,
+        render: undefined,
+        run: task,
+        overdue: undefined,
+        arrivedMs: 0,
+      });
   }
 
   /** Like {@link inTurn}, but the entry then waits for the tag passed to `begin` to be settled. */
-  expectInTurn(begin: (tag: number) => void, render: Render): number {
+  expectInTurn(begin: (tag: number) => void, render: Render, overdue?: ErrorOutcome): number {
     const isNext = this.length === 0;
-    const tag = this.expect(render);
+    const tag = this.expect(render, overdue);
     if (isNext) begin(tag);
     else must(this.#entries.at(-1)).run = () => begin(tag);
     return tag;
   }
 
   /** Like {@link expect}, for the task or renderer that is running: it keeps its place. */
-  expectAgain(render: Render): number {
-    if (this.length === 0) return this.expect(render);
-    this.#entries[--this.#head] = { outcome: undefined, render, run: undefined };
+  expectAgain(render: Render, overdue: ErrorOutcome): number {
+    if (this.length === 0) return this.expect(render, overdue);
+    const { arrivedMs } = this;
+    this.#entries[--this.#head] = {
+      outcome: undefined,
+      render,
+      run: undefined,
+      overdue,
+      arrivedMs,
+    };
     return this.#base + this.#head;
   }
 
   /** Whether a queued entry already has its outcome. */
   isSettled(tag: number): boolean {
     return this.#entries[tag - this.#base]?.outcome !== undefined;
+  }
+
+  /** Whether an entry's reply has been written. Before its outcome, that means it was given up. */
+  isAnswered(tag: number): boolean {
+    return tag < this.#base + this.#head;
+  }
+
+  /** Whether the head entry is running, and could be given up. */
+  get mayGiveUp(): boolean {
+    return this.#entries[this.#head]?.overdue !== undefined && !this.runnable;
+  }
+
+  /** Settles the leading entries that arrived by `dueMs` with their `overdue`, if they have one. */
+  giveUp(dueMs: number): void {
+    while (this.mayGiveUp) {
+      const { overdue, arrivedMs } = must(this.#entries[this.#head]);
+      if (arrivedMs > dueMs) return;
+      this.settle(this.#base + this.#head, must(overdue));
+    }
   }
 
   /** Restarts the head entry: `begin` runs once there is buffer space. */
@@ -87,6 +126,8 @@ export class ReplyQueue implements OutcomeSink {
 
   settle(tag: number, outcome: Outcome): void {
     const index = tag - this.#base;
+    // The entry was given up.
+    if (index < this.#head) return;
     const entry = must(this.#entries[index]);
     entry.outcome = outcome;
     if (index === this.#head) this.advance();

@@ -35,6 +35,7 @@ import {
 } from "./command.ts";
 import { type RecordRead, queryRecords } from "../record-query.ts";
 import { findRecord, keyAt, missesCache } from "../record-read.ts";
+import { unconfirmedWrite } from "./reply-deadline.ts";
 import type { Render } from "./reply-queue.ts";
 import type { ReadScope } from "./request-order.ts";
 import { LogRequests } from "./log-requests.ts";
@@ -120,10 +121,20 @@ export class RequestRunner {
 
   #waitForRoom(command: Command, call: Call): void {
     const copy = new CopiedCall(call);
+    const isWrite = command.kind !== "read" && command.kind !== "plain";
+    if (isWrite && this.#client.maybeRefuseWrite(this.#needsDeadline(command, copy))) return;
     this.#client.hold({
+      isWrite,
       ready: () => this.#hasRoomFor(command, copy),
       take: () => this.#take(command, copy),
     });
+  }
+
+  #needsDeadline(command: Command, call: Call): boolean {
+    if (requestIdOf(command, call) !== undefined) return false;
+    return (
+      command.kind !== "log" || command.prepare(call, this.#client).overdue === unconfirmedWrite
+    );
   }
 
   /** The request id of the current write. */
@@ -152,6 +163,7 @@ export class RequestRunner {
     const client = this.#client;
     const { order, queue, context } = client;
     const requestId = requestIdOf(command, call);
+    if (client.maybeRefuseWrite(requestId === undefined)) return;
     const operation =
       requestId === undefined
         ? command.parse(call, client)
@@ -161,7 +173,7 @@ export class RequestRunner {
     if (order.blocksWrite(operation.slot))
       return client.holdWrite(this.#retry(command, call), operation.slot);
     order.write(operation.slot, queue.length);
-    const tag = queue.expect(this.#renderOf(command));
+    const tag = queue.expect(this.#renderOf(command), unconfirmedWrite);
     context.node.requests.submitOperation(operation, queue, tag, requestId);
   }
 
@@ -175,6 +187,7 @@ export class RequestRunner {
     if (command.isAtomic) return this.#transactions.executeOne(command, bare, requestId);
     if (requestId !== undefined && count > 1)
       throw new TrubaError("ERR", "a request id requires a single key; use MULTI for several keys");
+    if (client.maybeRefuseWrite(requestId === undefined)) return;
     let scope: ReadScope = "all";
     for (let i = 1; i <= count; i++) {
       const operation = command.parse(call, i, client);
@@ -191,7 +204,7 @@ export class RequestRunner {
     const tag = queue.expect((outcome) => {
       if (outcome.kind === "error") client.writeError(outcome);
       else command.render(outcomes, client.reply);
-    });
+    }, unconfirmedWrite);
     const collect: OutcomeSink = {
       settle: (_, outcome) => {
         outcomes.push(outcome);

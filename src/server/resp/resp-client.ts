@@ -1,4 +1,5 @@
 /** A RESP connection as commands see it. */
+import type { ErrorOutcome } from "../../machines/outcome.ts";
 import type { Owner } from "../../machines/owner.ts";
 import type { RespWriter } from "../../protocol/resp/resp-writer.ts";
 import type { Call } from "./call.ts";
@@ -35,10 +36,13 @@ export interface RespClient extends ClientConnection {
   dispatch(call: Call): void;
   /** Queues a reply in request order. */
   answer(write: WriteReply): void;
-  /** Queues the reply of work that is already running. `work` may reject with a TrubaError. */
-  answerLater(work: Promise<WriteReply>): void;
-  /** Starts `work` after all earlier replies. It may reject with a TrubaError. */
-  answerInTurn(work: () => Promise<WriteReply>): void;
+  /**
+   * Queues the reply of work that is already running. `work` may reject with a TrubaError.
+   * `overdue` is the reply at the connection's deadline; without it, the work may take any time.
+   */
+  answerLater(work: Promise<WriteReply>, overdue?: ErrorOutcome): void;
+  /** Like {@link answerLater}, but starts `work` after all earlier replies. */
+  answerInTurn(work: () => Promise<WriteReply>, overdue?: ErrorOutcome): void;
   /** Whether a request given to {@link answerInTurn} is still unanswered. */
   readonly hasTurns: boolean;
   /** Like {@link answerInTurn}, but reads no further request until the work has finished. */

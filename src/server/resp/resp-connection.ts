@@ -2,7 +2,13 @@
 import { unreachable } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
 import { addressText } from "../../base/network/addresses.ts";
-import { type ErrorOutcome, done, errorOutcome, outcomeOf } from "../../machines/outcome.ts";
+import {
+  type ErrorOutcome,
+  type Outcome,
+  done,
+  errorOutcome,
+  outcomeOf,
+} from "../../machines/outcome.ts";
 import type { Owner } from "../../machines/owner.ts";
 import { creationAdvice } from "../../protocol/matched-texts.ts";
 import { withRetryAfter } from "../../protocol/resp/error-details.ts";
@@ -103,7 +109,9 @@ export class RespConnection extends ClientConnection implements RespClient {
     if (this.#owner === undefined) return;
     const { node, isStopping } = this.context;
     if (isStopping && !this.#hasQuit) node.requests.owners.expectReconnect(this.#owner);
-    node.requests.closeOwner(this.#owner, this.#hasQuit || isStopping);
+    this.#runner.log.afterGiveBacks(() =>
+      node.requests.closeOwner(this.owner, this.#hasQuit || isStopping),
+    );
   }
 
   protected override flushed(): void {
@@ -119,10 +127,10 @@ export class RespConnection extends ClientConnection implements RespClient {
     this.queue.inTurn(() => write(this.reply));
   }
 
-  answerLater(work: Promise<WriteReply>): void {
+  answerLater(work: Promise<WriteReply>, overdue?: ErrorOutcome): void {
     this.order.writeAnywhere();
     let write: WriteReply;
-    const tag = this.queue.expect(() => write(this.reply));
+    const tag = this.queue.expect((outcome) => this.#render(outcome, write), overdue);
     void this.#orErrorReply(work).then((answer) => {
       write = answer;
       this.settleLate(tag, done);
@@ -133,7 +141,7 @@ export class RespConnection extends ClientConnection implements RespClient {
     return this.#turns > 0;
   }
 
-  answerInTurn(work: () => Promise<WriteReply>): void {
+  answerInTurn(work: () => Promise<WriteReply>, overdue?: ErrorOutcome): void {
     let write: WriteReply;
     this.#turns++;
     const begin = async (tag: number): Promise<void> => {
@@ -143,13 +151,20 @@ export class RespConnection extends ClientConnection implements RespClient {
     };
     this.queue.expectInTurn(
       (tag) => void begin(tag),
-      () => write(this.reply),
+      (outcome) => this.#render(outcome, write),
+      overdue,
     );
   }
 
   answerExclusively(work: () => Promise<WriteReply>): void {
     this.answerInTurn(work);
     this.hold({ ready: () => !this.hasTurns, take: () => {} });
+  }
+
+  /** An error means that the request was given up, and `write` is not set yet. */
+  #render(outcome: Outcome, write: WriteReply): void {
+    if (outcome.kind === "error") this.writeError(outcome);
+    else write(this.reply);
   }
 
   #orErrorReply(work: Promise<WriteReply>): Promise<WriteReply> {

@@ -12,6 +12,7 @@ import { tagOfRecordKey } from "../../slots/tags.ts";
 import { type Call, bytesOf } from "./call.ts";
 import type { Command, ManyCommand } from "./command.ts";
 import { queryRecords } from "../record-query.ts";
+import { unconfirmedWrite } from "./reply-deadline.ts";
 import type { RespClient, TransactionControl } from "./resp-client.ts";
 import { type Queueable, Transaction, type Watch } from "./transaction.ts";
 
@@ -125,12 +126,13 @@ export class Transactions implements TransactionControl {
   }
 
   #submit(transaction: Transaction, asArray: boolean): void {
+    if (this.#client.maybeRefuseWrite(transaction.requestId === undefined)) return;
     const slot = transaction.place();
     if (!this.#client.mayWrite(slot))
       return this.#client.holdWrite(() => this.#submit(transaction, asArray), slot);
     const { queue, order } = this.#client;
     order.write(slot, queue.length);
-    const tag = queue.expect((outcome) => transaction.render(outcome, asArray));
+    const tag = queue.expect((outcome) => transaction.render(outcome, asArray), unconfirmedWrite);
     const { requests } = this.#client.context.node;
     requests.submitOperations(slot, transaction, queue, tag, transaction.requestId);
   }

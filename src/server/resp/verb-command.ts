@@ -23,6 +23,7 @@ import type {
   PreparedRequest,
   WriteCommand,
 } from "./command.ts";
+import { unconfirmedWrite, unfinishedRead } from "./reply-deadline.ts";
 import { writeResponse } from "./response-writer.ts";
 import type { RespClient } from "./resp-client.ts";
 import { VerbParser, numberIn } from "./verb-call.ts";
@@ -111,7 +112,8 @@ function waitingReadCommand(verb: TableVerb, facts: CommandFacts, parser: VerbPa
       };
       const scope = requests.slot(verb, request);
       const holdsWrites = (request["waitMs"] ?? 0) === 0;
-      return { scope, waits: true, onlyReads: true, holdsWrites, answerMaxBytes, begin };
+      const overdue = holdsWrites ? unfinishedRead : undefined;
+      return { scope, waits: true, onlyReads: true, holdsWrites, answerMaxBytes, overdue, begin };
     },
     render(outcome, reply) {
       assert("response" in outcome, "a blocking read's outcome must carry its response");
@@ -162,18 +164,20 @@ function logCommand(
       verb === "queue.retry" ||
       verb === "workflow.delete" ||
       (verb === "queue.revive" && request["task"] === undefined);
+    const awaitsAnswer = verb === "workflow.ask" && request["waitMs"] !== 0;
     return {
       scope: requests.slot(verb, request),
       waits: alwaysWaits || (isTake && hasWait),
       holdsWrites: isSweep || (alwaysWaits && !hasWait),
       answerMaxBytes: delivers ? Math.min(count * limits.valueMaxBytes, answerMaxBytes) : 0,
+      overdue: hasWait || isSweep || awaitsAnswer ? undefined : unconfirmedWrite,
+      source: delivers ? request : undefined,
       // The wait for an answer is a read, which holds no work for the connection.
-      ...(verb === "workflow.ask" &&
-        request["waitMs"] !== 0 && {
-          waits: true,
-          onlyReads: true,
-          answerMaxBytes: limits.valueMaxBytes,
-        }),
+      ...(awaitsAnswer && {
+        waits: true,
+        onlyReads: true,
+        answerMaxBytes: limits.valueMaxBytes,
+      }),
       begin: (requestId, sink, tag) =>
         requests.submit(
           verb,

@@ -12,6 +12,7 @@ import { type Way, ways } from "../../client/ways.ts";
 import { Gate, until } from "../../support/checks.ts";
 import { freshLog, instance } from "../../support/postgres/instances.ts";
 import { noPostgres, PostgresServer } from "../../support/postgres/postgres-server.ts";
+import { Client, textOf } from "../../support/processes/client.ts";
 import { freePort, TemporaryDirectory } from "../../support/resources.ts";
 
 /** Long enough for a client to leave a silent connection, and to fail in its reclaim. */
@@ -71,6 +72,31 @@ suite("P4: an outage of PostgreSQL", { skip: noPostgres, concurrency: true }, ()
   test("work that ends during it or after it runs once, in the process, over RESP and over HTTP, also if its stream ends", async () => {
     const reclaimed = workThroughOutage("over HTTP", { reopens: true });
     await Promise.all([...ways.map((way) => workThroughOutage(way)), reclaimed]);
+  });
+
+  test("P7: a Redis client's pipeline gets errors while it hangs, and each write is applied at most once", async () => {
+    await using server = await PostgresServer.create();
+    using folder = new TemporaryDirectory();
+    const { host } = new URL(server.url);
+    await using proxy = await LossyProxy.before(host);
+    const log = server.url.replace(host, proxy.address);
+    await using db = await open(folder.path, { log, logger: silentLogger });
+    const clientPort = await freePort();
+    await db.listen({ port: await freePort(), clientPort });
+    using client = await Client.connect(clientPort);
+    await client.call("SET", "sent", "0");
+    proxy.hangs = true;
+    const commands = ["INCR sent", "GET held", "INCR held"].map((line) => line.split(" "));
+    const replies = Promise.all(client.pipeline(commands));
+    let codes: unknown[] = [];
+    void replies.then((all) => (codes = all.map((reply) => textOf(reply).split(" ")[0])));
+    await until(() => codes.length > 0, "the replies arrive");
+    assert.deepEqual(codes.slice(0, 2), ["-UNKNOWNOUTCOME", "-NOQUORUM"]);
+    assert.match(String(codes[2]), /^-(OVERLOADED|NOQUORUM)$/);
+    proxy.hangs = false;
+    proxy.cut();
+    await until(async () => textOf(await client.call("GET", "sent")) === "1", "it is applied");
+    assert.equal(textOf(await client.call("GET", "held")), "nil");
   });
 
   test("an instance that alone is cut off aborts its work when the lease or silence ends", async () => {

@@ -12,6 +12,7 @@ import { rejectionLine } from "../../../protocol/resp/error-details.ts";
 import type { DocumentVerb } from "../../../protocol/verbs/requests.ts";
 import type { VerbFacts, VerbField } from "../../../protocol/verbs/verb-facts.ts";
 import type { Command, ControlCommand, PlainCommand } from "../command.ts";
+import { unconfirmedWrite, unfinishedRead } from "../reply-deadline.ts";
 import { writeDocumentAnswer } from "../response-writer.ts";
 import type { RespClient, WriteReply } from "../resp-client.ts";
 import { type ParsedRequest, VerbParser, textIn } from "../verb-call.ts";
@@ -29,10 +30,13 @@ function documentCommand(verb: DocumentVerb): ControlCommand {
     control(call, client) {
       const request = parser.parse(call);
       const work = (): Promise<WriteReply> => run(verb, request, client);
+      const waits = "untilFinal" in request || "waitMs" in request;
+      const isRead = facts.kind === "read";
+      if (!isRead && client.maybeRefuseWrite(!waits && !("requestId" in request))) return;
+      const overdue = waits ? undefined : isRead ? unfinishedRead : unconfirmedWrite;
       // Later changes must not overtake a read, or the lookup of a request id.
-      if (facts.kind === "read" || "requestId" in request || client.hasTurns)
-        client.answerInTurn(work);
-      else client.answerLater(work());
+      if (isRead || "requestId" in request || client.hasTurns) client.answerInTurn(work, overdue);
+      else client.answerLater(work(), overdue);
     },
   };
 }
