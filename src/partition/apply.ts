@@ -7,10 +7,14 @@ import type { Steps } from "../base/time/steps.ts";
 import type { LogEntry } from "../log/shared-log.ts";
 import { reworded } from "../machines/error-wording.ts";
 import type { Moment } from "../machines/machine.ts";
-import { OperationReader, operationCodes } from "../machines/operation.ts";
+import { type Operation, OperationReader, operationCodes } from "../machines/operation.ts";
 import { type Outcome, done, errorOutcome } from "../machines/outcome.ts";
+import { detached } from "../machines/owner.ts";
 import { nameText, readName } from "../machines/queues/operations/queue-admin.ts";
+import { queueOperation } from "../machines/queues/queue-operation.ts";
+import { giveBackOperation } from "../machines/sessions/session-operation.ts";
 import type { MachineStack } from "../machines/stack.ts";
+import { giveBackRequest } from "../protocol/verbs/requests.ts";
 import type { State } from "../state/state.ts";
 import type { AnswerReads } from "../values/answer-reads.ts";
 import type { BatchWaiters, OutcomeSink } from "./answer.ts";
@@ -38,6 +42,8 @@ export interface OwnBatches {
   batchSkipped(header: BatchHeader): void;
   /** Called when a pop in another writer's batch received `count` tasks. */
   poppedElsewhere(queue: string, count: number): void;
+  /** Returns work, uncounted, whose pop or take has already been answered with UNKNOWNOUTCOME. */
+  giveBack(operation: Operation): void;
 }
 
 export class BatchApplier {
@@ -97,14 +103,16 @@ export class BatchApplier {
         const reads = answers.end();
         if (sink !== undefined)
           own.settle(sink, waiting?.tags[index] as number, reworded(outcome), reads);
-        else if (
-          waiting === undefined &&
-          outcome.kind === "tasks" &&
-          reader.code === operationCodes.queuePop
-        ) {
+        else if (outcome.kind === "tasks" && reader.code === operationCodes.queuePop) {
           reader.open(batch, start);
-          own.poppedElsewhere(nameText(readName(reader)), outcome.tasks.length);
-        }
+          const queue = nameText(readName(reader));
+          if (waiting === undefined) own.poppedElsewhere(queue, outcome.tasks.length);
+          else if (waiting.isDismissed && outcome.tasks.length > 0)
+            own.giveBack(
+              queueOperation("queue.nack", giveBackRequest(queue, outcome.tasks), detached),
+            );
+        } else if (outcome.kind === "sessions" && waiting?.isDismissed === true)
+          for (const session of outcome.sessions) own.giveBack(giveBackOperation(session));
       }
       assert(at === batch.length, "a batch has trailing bytes");
     } catch (error) {

@@ -26,6 +26,7 @@ const noWaiters: OwnBatches = {
   settle() {},
   batchSkipped() {},
   poppedElsewhere() {},
+  giveBack() {},
 };
 
 export interface TableRows {

@@ -199,6 +199,12 @@ export class Partition implements ProposalTarget {
       if (this.#isOwn(header)) this.#outbox.batchSkipped(header, this.#stamps);
     },
     poppedElsewhere: (queue, count) => this.waiters.poppedElsewhere(queue, count),
+    giveBack: (operation) =>
+      this.propose({
+        code: operation.code,
+        encode: (writer) => operation.encode(writer),
+        mayBeRefused: true,
+      }),
   };
 
   /** `before` is the object being replaced. Its waiters move at the end of {@link load}. */

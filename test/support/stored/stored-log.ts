@@ -54,6 +54,7 @@ export class LogReplica {
         settle: (_sink, _tag, given) => void (outcome = given),
         batchSkipped() {},
         poppedElsewhere() {},
+        giveBack() {},
       },
     );
     return { outcome, digest: applier.digest };
