@@ -241,7 +241,8 @@ for (const way of ways) {
       await until(() => workers.every(({ inHand }) => inHand === 1));
       for (const worker of workers) worker.close();
       assert.equal((await jobs.pop({ wait: "30s" }))?.deliveries, 1);
-      assert.equal((await orders.take({ wait: "30s" }))?.repeats, 1);
+      await until(async () => (await orders.list())[0]?.state === "stored");
+      assert.equal((await orders.list())[0]?.repeats, 0);
     });
 
     test("a task fails at once if its group is refused after its handler has returned", async () => {

@@ -48,13 +48,14 @@ suite("a worker whose connection breaks", () => {
     onServer(async (world) => {
       const work = await startWork(world, (await processOn(world, "worker")).db);
       const { db: other } = await processOn(world, "other");
-      const stolen = [
-        other.queue("{a}jobs").pop({ wait: "20s" }),
-        other.sessions("orders").take({ wait: "20s" }),
-      ];
+      const stolen: string[] = [];
+      other.queue("{a}jobs").work(() => void stolen.push("task"));
+      other.sessions("orders").handle(() => (stolen.push("session"), { delete: true }));
+      other.workflows("imports").work((ctx) => ctx.step("load", () => void stolen.push("step")));
       await world.pass(100);
       world.network.cut("worker", "a");
-      assert.deepEqual(await Promise.all(stolen), [undefined, undefined]);
+      await world.pass(20_000);
+      assert.deepEqual(stolen, []);
       await work.assertRunsOnce();
     }));
 

@@ -91,9 +91,10 @@ suite("a task whose lease has expired", () => {
   for (const limit of [{ concurrency: 1 }, { groupConcurrency: 1 }])
     test(`Q106: can be finished but not held beyond ${Object.keys(limit).join()}`, () => {
       const world = worldAt(6, { implementation: "priority", ...limit });
-      world.push({ queue, group: "a", priority: 0 });
+      const group = "concurrency" in limit ? {} : { group: "a" };
+      world.push({ queue, ...group, priority: 0 });
       const leases = [world.popOne(queue, alice)];
-      for (const priority of [-1, 1]) world.push({ queue, group: "a", priority });
+      for (const priority of [-1, 1]) world.push({ queue, ...group, priority });
       world.advance(leaseMs);
       assert.notEqual(world.popOne(queue, bob).task, leases[0]?.task);
       assert.equal(codeOf(world.do("queue.extend", { queue, leases })), "LEASELOST");

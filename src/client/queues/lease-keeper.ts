@@ -117,10 +117,10 @@ export class LeaseKeeper {
   confirmStart(held: HeldTask): Promise<void> | undefined {
     if (held.fate !== "held") return undefined;
     const { clock, channel } = this.caller;
-    const mayHaveExpired =
+    const isExpiring =
       clock.monotonicMs() - held.receivedMs >= held.leaseMs / 2 &&
-      held.leaseEndsAtMs <= channel.serverNowMs();
-    if (!held.awaitsBegin && !mayHaveExpired) return undefined;
+      held.leaseEndsAtMs - channel.serverNowMs() < held.leaseMs / 2;
+    if (!held.awaitsBegin && !isExpiring) return undefined;
     held.awaitsBegin = false;
     return this.#batches.begin(held).then(
       () => void (held.receivedMs = clock.monotonicMs()),

@@ -148,12 +148,11 @@ suite("sessions in the client", { concurrency: true }, () => {
         await handling.stop();
       });
 
-      test("a session's owner is fenced once the silent session was taken again, and its signal aborts", async () => {
+      test("a session's owner is fenced once the silent session has got a signal, and its signal aborts", async () => {
         const sessions = here.db.sessions(silent);
         const own = await sessions.new({ step: "a" });
         await until(async () => (await sessions.get(own.id)).state === "stored", "it is stored");
         await sessions.signal(own.id);
-        assert.equal((await sessions.take({ wait: "30s" }))?.id, own.id);
         await assert.rejects(own.append({ step: "b" }), { code: "FENCED" });
         assert.equal(own.signal.aborted, true);
         assert.equal((own.signal.reason as TrubaError).code, "FENCED");

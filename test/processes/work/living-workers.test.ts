@@ -12,7 +12,7 @@ import { Program } from "../../support/processes/library-program.ts";
 import { notBuilt } from "../../support/processes/program.ts";
 import { TemporaryDirectory } from "../../support/resources.ts";
 
-const leaseMs = 1_000;
+const leaseMs = 2_000;
 const jobs = queue("jobs", { lease: leaseMs });
 const orders = session("orders", { silence: leaseMs, delay: 0, spread: 0 });
 
@@ -54,14 +54,14 @@ async function isEmpty(db: Truba): Promise<boolean> {
 suite("a blocked worker of a shared directory", { skip: notBuilt, concurrency: true }, () => {
   for (const [name, worker] of Object.entries({
     task: `db.queue("jobs").work(options, block)`,
-    batch: `db.queue("jobs").workBatches(options, block)`,
+    batch: `db.queue("jobs").workBatches({ ...options, size: 1 }, block)`,
   }))
     test(`Q110: keeps its ${name} from another worker`, () =>
       share(async ({ db, start, release }) => {
         const blocked = await start(worker);
         await db.queue(jobs).push("film");
         assert.ok(await blocked.says(/blocks/), blocked.text);
-        assert.equal(await db.queue(jobs).pop({ wait: 3 * leaseMs }), undefined);
+        assert.equal(await db.queue(jobs).pop({ wait: 2 * leaseMs }), undefined);
         release();
         await eventually(() => isEmpty(db));
         assert.equal(blocked.text, "ready\nblocks\n");
@@ -74,7 +74,10 @@ suite("a blocked worker of a shared directory", { skip: notBuilt, concurrency: t
       );
       await db.sessions(orders).start();
       assert.ok(await blocked.says(/blocks/), blocked.text);
-      assert.equal(await db.sessions(orders).take({ wait: 3 * leaseMs }), undefined);
+      let isTaken = false;
+      db.sessions(orders).handle(() => ((isTaken = true), { delete: true }));
+      await sleep(2 * leaseMs);
+      assert.equal(isTaken, false);
       release();
       await eventually(async () => (await db.sessions(orders).list()).length === 0);
       assert.equal(blocked.text, "ready\nblocks\n");
@@ -90,7 +93,7 @@ suite("a blocked worker of a shared directory", { skip: notBuilt, concurrency: t
       assert.ok(await blocked.says(/blocks/), blocked.text);
       films.work((ctx) => ctx.step("cut", () => "second"));
       // A lost run would be due after its kind's delay.
-      await sleep(3 * leaseMs + 6_000);
+      await sleep(leaseMs + 7_000);
       release();
       assert.equal(await films.result(id), "first");
     }));
@@ -107,7 +110,7 @@ suite("a blocked worker of a shared directory", { skip: notBuilt, concurrency: t
       const others: string[] = [];
       db.queue(jobs).work((task) => void others.push(task.text()));
       await eventually(() => others.length >= 19);
-      await sleep(2 * leaseMs);
+      await sleep(leaseMs);
       release();
       await eventually(() => isEmpty(db));
       assert.deepEqual([...blocked.said(/ran (\d+)/g), ...others], values);
@@ -152,7 +155,7 @@ suite("a blocked worker of a shared directory", { skip: notBuilt, concurrency: t
       })`);
       await db.queue(jobs).push("film");
       assert.ok(await worker.says(/stops/), worker.text);
-      assert.equal(await db.queue(jobs).pop({ wait: 3 * leaseMs }), undefined);
+      assert.equal(await db.queue(jobs).pop({ wait: 2 * leaseMs }), undefined);
       worker.child.kill("SIGCONT");
       await eventually(() => isEmpty(db));
       assert.equal(worker.text, "ready\nstops\naborted false\n");
