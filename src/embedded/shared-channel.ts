@@ -14,6 +14,7 @@ import type { AnyRequest, RequestOf, Verb } from "../protocol/verbs/requests.ts"
 
 export class SharedChannel extends RespChannel {
   readonly expectsRestarts = true;
+  readonly isOnThisMachine = true;
   /** After a close, no timer keeps the process alive, so those who wait must learn of it. */
   onClose: (() => void) | undefined;
   /** Set if an owner may count on this process for the archive. See server/successors.ts. */

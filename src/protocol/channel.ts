@@ -128,6 +128,8 @@ export interface Channel {
   readonly isUnreliable?: boolean;
   /** The node restarts in ordinary use, so every document change needs a request id. */
   readonly expectsRestarts?: boolean;
+  /** The connection ends only with the process of the node or of the client. */
+  readonly isOnThisMachine?: boolean;
   /** See `Dialer.explainSilence`. */
   explainSilence?(): string;
   /** A response is lost only if the node stops, so writes need no request ids. */

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
+import { workerStopped } from "../../src/protocol/reason.ts";
 import { queue } from "../../src/client/definitions.ts";
 import { eventually, until } from "../support/checks.ts";
 import { numerals } from "../support/numbered.ts";
@@ -83,8 +84,17 @@ for (const source of ["tasks", "sessions"] as const) {
       assert.deepEqual([dead?.text, dead?.attempts, work.status().up], ["bad", 1, true]);
     });
 
+    test("Q105: a stop makes posted work dead if it has only one attempt", async () => {
+      await using work = await workWorld(source, 1);
+      await work.add("a");
+      await work.here.next();
+      await work.here.deliveries.stop(1);
+      await until(async () => (await work.all("dead")).length === 1);
+      assert.deepEqual(await work.all("dead"), [{ text: "a", attempts: 1, reason: workerStopped }]);
+    });
+
     test("work is not taken before a slot is free, and a stop returns running work uncounted", async () => {
-      await using work = await workWorld(source, 1, { concurrency: 1 });
+      await using work = await workWorld(source, 2, { concurrency: 1 });
       await work.add("a", "b");
       await work.here.next();
       assert.equal((await work.all("waiting")).length, 1);

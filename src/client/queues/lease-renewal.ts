@@ -116,7 +116,7 @@ export class LeaseRenewal {
       const isDue = isKept(held) && leastMs < (held.leaseMs * 2) / 3;
       if (isDue) held.unrenewedMs += awakeMs;
       if (held.use === "prefetched" && leastMs < held.leaseMs / 2) this.#actions.refuse(held);
-      else if (isLost(held, nowMs)) hasEnded = true;
+      else if (this.#isLost(held, nowMs)) hasEnded = true;
       else if (held.unstored !== undefined && !isKept(held) && leastMs < held.leaseMs / 4)
         this.#actions.markDead(held, held.unstored.error);
       else if (isDue && !held.isRenewing) this.#renew(held);
@@ -131,7 +131,15 @@ export class LeaseRenewal {
     await this.#caller.channel.askTime?.();
     this.#isAskingTime = false;
     const nowMs = this.#caller.channel.serverNowMs();
-    for (const held of this.#held) if (isLost(held, nowMs)) this.#actions.expire(held);
+    for (const held of this.#held) if (this.#isLost(held, nowMs)) this.#actions.expire(held);
+  }
+
+  #isLost(held: HeldTask, nowMs: number): boolean {
+    if (held.leaseEndsAtMs > nowMs) return false;
+    if (!isKept(held)) return true;
+    // A silent node of this machine gives the task to nobody else, unless it shares a database.
+    const { isOnThisMachine, isOnDatabase } = this.#caller.channel;
+    return held.unrenewedMs >= held.leaseMs / 2 && !(isOnThisMachine && !isOnDatabase);
   }
 
   #renew(held: HeldTask): void {
@@ -145,8 +153,4 @@ export class LeaseRenewal {
 /** Whether the library extends its lease. */
 export function isKept(held: HeldTask): boolean {
   return (held.use === "running" && held.holder?.renewsLeases !== false) || held.waitsForSpace;
-}
-
-function isLost(held: HeldTask, nowMs: number): boolean {
-  return held.leaseEndsAtMs <= nowMs && (!isKept(held) || held.unrenewedMs >= held.leaseMs / 2);
 }

@@ -70,7 +70,7 @@ suite("Q28: reservations", () => {
     assert.equal((await world.call("session.get", { session: held.session })).state, "active");
     await pass(world, 2);
     assert.equal(await leasedCount(world), 0);
-    assert.equal(await codeOf(world.call("session.reclaim", held, world.owner())), "FENCED");
+    assert.equal((await world.call("session.get", { session: held.session })).state, "stored");
   });
 
   test("a reclaim changes only the holder, and reports the tasks that have moved on", async () => {

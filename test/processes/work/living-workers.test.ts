@@ -92,8 +92,7 @@ suite("a blocked worker of a shared directory", { skip: notBuilt, concurrency: t
       const { id } = await films.start();
       assert.ok(await blocked.says(/blocks/), blocked.text);
       films.work((ctx) => ctx.step("cut", () => "second"));
-      // A lost run would be due after its kind's delay.
-      await sleep(leaseMs + 7_000);
+      await sleep(2 * leaseMs);
       release();
       assert.equal(await films.result(id), "first");
     }));
@@ -172,3 +171,30 @@ suite("a blocked worker of a shared directory", { skip: notBuilt, concurrency: t
       assert.equal((await db.queue(jobs).pop({ wait: "30s" }))?.losses, 1);
     }));
 });
+
+test(
+  "Q110: a handler keeps its task while the directory's owner is suspended",
+  { skip: notBuilt },
+  async () => {
+    using folder = new TemporaryDirectory();
+    const code = `const { open } = await import(${JSON.stringify(builtLibrary)});
+    await open("data", { shared: true }); console.log("ready"); setInterval(() => {}, 1e6);`;
+    await using owner = new Program(["--input-type=module", "-e", code], folder.path);
+    assert.ok(await owner.says(/ready/), owner.text);
+    await using db = await open(join(folder.path, "data"), { shared: true, timeout: leaseMs });
+    await db.queue(jobs).create();
+    await db.queue(jobs).push("film");
+    const aborted: boolean[] = [];
+    db.queue(jobs).work(async ({ signal }) => {
+      if (aborted.length === 0) owner.child.kill("SIGSTOP");
+      // The first renewal is given up after the timeout and a lease.
+      await sleep(3 * leaseMs);
+      owner.child.kill("SIGCONT");
+      await sleep(leaseMs / 2);
+      aborted.push(signal.aborted);
+    });
+    await eventually(() => aborted.length > 0);
+    await eventually(() => isEmpty(db));
+    assert.deepEqual(aborted, [false]);
+  },
+);

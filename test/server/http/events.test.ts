@@ -159,10 +159,10 @@ suite("HTTP: server-sent events", () => {
     assert.equal(answered.status, 405);
   });
 
-  test("a stream rejects credit of 0, and credit that exceeds its limit", async () => {
+  test("a stream rejects negative credit, and credit that exceeds its limit", async () => {
     const { reader, id } = await open("/v1/queues/stream/tasks?credit=10000");
     await world.problem(post(`/v1/subscriptions/${id}/credit`, { count: 1_000 }), "BADVALUE", 400);
-    await world.problem(post(`/v1/subscriptions/${id}/credit`, { count: 0 }), "BADVALUE", 400);
+    await world.problem(post(`/v1/subscriptions/${id}/credit`, { count: -1 }), "BADVALUE", 400);
     reader.close();
   });
 

@@ -16,7 +16,7 @@ const leased = { queue, state: "leased", holders: true } as const;
 test("a leased task keeps its worker and its start through extensions and a reclaim", () =>
   SpreadWorld.run("abcd", async (world) => {
     const { db } = await world.connect("a");
-    const jobs = db.queue(defineQueue(queue, { lease: "20s", maxDeliveries: 1 }));
+    const jobs = db.queue(defineQueue(queue, { lease: "20s" }));
     await jobs.create();
     await jobs.pushMany(["1", "2"]);
     const names = ["mailer", "é".repeat(100)];
