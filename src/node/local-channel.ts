@@ -20,6 +20,7 @@ import {
 import type { Insertion } from "../protocol/insertion.ts";
 import type { DocumentService } from "../documents/vocabulary.ts";
 import type { Owner } from "../machines/owner.ts";
+import { supports } from "../machines/rule-levels.ts";
 import { recordKey } from "../machines/records/record-request.ts";
 import { slotOfName } from "../slots/slots.ts";
 import type { KeyPlace } from "../protocol/heartbeat.ts";
@@ -90,11 +91,7 @@ export class LocalChannel implements Channel {
     this.#owner = requests.openOwner({
       isInProcess: true,
       describe: () => ({ via: this.via, process: this.processLabel }),
-      cutOff: (partition) => {
-        requests.owners.giveBack(this.#owner, partition);
-        const spares = (name: string) => requests.routeOf(slotOfName(name)).id !== partition;
-        for (const listener of this.#lossListeners) listener({ spares });
-      },
+      cutOff: (partition, isDone) => this.#cutOff(partition, isDone),
       notice: (notice) => {
         for (const listener of this.#noticeListeners) listener(notice);
       },
@@ -306,6 +303,21 @@ export class LocalChannel implements Channel {
     for (const watch of this.#watches.keys()) watch.close();
     this.#requests.closeOwner(this.#owner, true);
     await this.#onClose();
+  }
+
+  /**
+   * A node that learns of its own death is back, so its workers resume what nobody else has got.
+   * Their reclaims precede their pops, which wait until the node has a new writer.
+   */
+  #cutOff(partition: number, isDone: boolean): void {
+    const requests = this.#requests;
+    const resumes = isDone && supports(this.level, "lateResults");
+    if (!resumes) requests.owners.giveBack(this.#owner, partition);
+    const loss: Loss = {
+      spares: (name) => requests.routeOf(slotOfName(name)).id !== partition,
+      reclaim: resumes ? (verb, request, options) => this.call(verb, request, options) : undefined,
+    };
+    for (const listener of this.#lossListeners) listener(loss);
   }
 
   /** A failing node ends some subscriptions itself, with an error that invites a retry. */

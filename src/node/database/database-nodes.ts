@@ -52,6 +52,8 @@ interface DatabaseNodesParts {
 interface Member extends DatabaseNodeFacts {
   readonly node: number;
   readonly ageMs: number;
+  /** For how long its heartbeats may be overdue before its silence counts. */
+  readonly mayStallMs?: number | undefined;
 }
 
 /** A heartbeat older than this is overdue. */
@@ -78,6 +80,9 @@ export class DatabaseNodes implements ClusterView, NodeWatch {
   /** The consecutive heartbeats that have failed while the exchanges succeeded. */
   #failures = 0;
   #errorText = "no response";
+  #askedMs: number | undefined;
+  /** The last time that this process stood still for long enough to be declared dead. */
+  #stall = { lengthMs: 0, endMs: -Infinity };
 
   constructor(parts: DatabaseNodesParts) {
     this.#parts = parts;
@@ -91,8 +96,9 @@ export class DatabaseNodes implements ClusterView, NodeWatch {
     const workers = this.#parts.workers.report(
       this.#others.filter(({ ageMs }) => ageMs <= limits.peerSilenceMaxMs),
     );
+    const mayStallMs = this.#mayStallMs(askedMs);
     this.#beating ??= database
-      .beat(node, JSON.stringify({ ...this.#parts.facts(), workers }))
+      .beat(node, JSON.stringify({ ...this.#parts.facts(), workers, mayStallMs }))
       .then((rows) => this.#read(rows, askedMs))
       .catch((error: unknown) => this.#failed(error))
       .finally(() => (this.#beating = undefined));
@@ -119,7 +125,8 @@ export class DatabaseNodes implements ClusterView, NodeWatch {
   heard(node: number): boolean {
     if (this.#sinceReadMs > overdueMs || this.#readAtMs - this.#steadySinceMs < overdueMs)
       return true;
-    return this.#others.some((other) => other.node === node && other.ageMs <= overdueMs);
+    const other = this.#others.find((each) => each.node === node);
+    return other !== undefined && other.ageMs <= overdueMs + (other.mayStallMs ?? 0);
   }
 
   /** Whether no heartbeat has succeeded for as long as a stop waits. */
@@ -179,7 +186,7 @@ export class DatabaseNodes implements ClusterView, NodeWatch {
   }
 
   #known(member: Member): KnownNode {
-    const { ageMs, startedMs: _, reached: __, needed: ___, ...facts } = member;
+    const { ageMs, startedMs: _1, reached: _2, needed: _3, mayStallMs: _4, ...facts } = member;
     const isSelf = facts.node === this.#parts.node;
     const isUp = isSelf || ageMs + this.#sinceReadMs <= limits.peerSilenceMaxMs;
     const { name, source = name, address, http } = facts;
@@ -250,6 +257,20 @@ export class DatabaseNodes implements ClusterView, NodeWatch {
 
   get #sinceReadMs(): number {
     return this.#parts.clock.monotonicMs() - this.#readAtMs;
+  }
+
+  /**
+   * A handler that blocks this process also stops its heartbeats. If each such stall were a death,
+   * instances would take the work from each other for ever. So for an hour after one, the others
+   * allow for twice its length, and leave the work to its leases, which double when they expire.
+   */
+  #mayStallMs(nowMs: number): number | undefined {
+    const lengthMs = nowMs - (this.#askedMs ?? nowMs);
+    this.#askedMs = nowMs;
+    if (lengthMs > overdueMs + this.#parts.deadAfterMs) this.#stall = { lengthMs, endMs: nowMs };
+    const maxMs = limits.leaseDoubledMaxMs;
+    if (nowMs - this.#stall.endMs > maxMs) return undefined;
+    return Math.min(Math.round(2 * this.#stall.lengthMs), maxMs);
   }
 
   #failed(error: unknown): void {

@@ -28,8 +28,8 @@ export interface OwnerListener {
   readonly reportsRequests?: boolean;
   /** Whether {@link cutOff} leaves the work of other partitions alone. */
   readonly isInProcess?: boolean;
-  /** Must notify the client, and close the owner or give back its work in this partition. */
-  cutOff(partition: number): void;
+  /** Must notify the client, and close the owner, or give back or reclaim its work in this partition. */
+  cutOff(partition: number, isDone: boolean): void;
   notice?(notice: Notice): void;
   describe?(): ClientFacts;
 }
@@ -234,7 +234,7 @@ export class Owners {
       const owner = { ...this.#self, connection };
       if (!isDone && (stack?.heldBy(owner) === 0 || this.#isSpared(owner, partition))) continue;
       this.expectReconnect(owner);
-      listener.cutOff(partition);
+      listener.cutOff(partition, isDone);
     }
   }
 
