@@ -76,6 +76,7 @@ const taskStates = ["gone", "waiting", "delayed", "leased", "leased, last delive
 /** A task in a state of the table, with the lease of its last delivery. */
 function taskThatIs(state: string, event: string): TaskStory {
   const world = new QueueWorld();
+  world.step({ verb: "upgrade" });
   const ms = (words: string): number => (event === words ? shortMs : longMs);
   world.create({ queue: "q", leaseMs: ms("its lease expires"), maxDeliveries: 2 });
   const task = world.push({ queue: "q", expiryMs: ms("its expiry passes") });
@@ -110,7 +111,7 @@ const taskEvents: Readonly<Record<string, (story: TaskStory) => Outcome | void>>
   "`pop` of all available tasks": ({ world }) => void world.pop("q", 10),
   [`\`ack\` ${lease}`]: (story) => settle(story, "ack"),
   [`\`nack\` ${lease}`]: (story) => settle(story, "nack"),
-  "`nack` with a delay": (story) => settle(story, "nack", { delayMs: longMs }),
+  "`nack` with a delay of 0": (story) => settle(story, "nack", { delayMs: 0 }),
   "`nack` uncounted": (story) => settle(story, "nack", { uncounted: true }),
   "`extend`": (story) => settle(story, "extend"),
   "`check`": (story) => settle(story, "check"),

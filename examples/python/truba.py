@@ -154,7 +154,7 @@ class Truba:
                 result = handler(task)
             except Exception as error:
                 log.exception("task %d of queue %s has failed", task.number, queue)
-                return self._settle("queue.nack", held | _failure(error, popped), stop)
+                return self._settle("queue.nack", held | _failure(error), stop)
             try:
                 text = None if result is None else json.dumps(result, allow_nan=False)
                 self._settle("queue.ack", held | {"text": text}, stop)
@@ -164,7 +164,7 @@ class Truba:
                 # The work is done, so it must not run again.
                 fatal = FatalError(f"its result cannot be stored: {error}")
                 log.error("task %d of queue %s is dead: %s", task.number, queue, fatal)
-                self._settle("queue.nack", held | _failure(fatal, popped), stop)
+                self._settle("queue.nack", held | _failure(fatal), stop)
         finally:
             settled.set()
 
@@ -221,8 +221,8 @@ def _post(url: str, body: bytes, headers: dict[str, str], timeout: float) -> Fie
     raise error
 
 
-def _failure(error: Exception, popped: Fields) -> Fields:
-    """Return the fields of the nack that reports `error`."""
+def _failure(error: Exception) -> Fields:
+    """Return the fields of the nack that reports `error`. The node chooses the delay."""
     fields: Fields = {
         "reason": f"{type(error).__name__}: {error}"[:1024],
         # The node keeps the first 2 KiB, but Python prints the innermost frame last.
@@ -230,7 +230,4 @@ def _failure(error: Exception, popped: Fields) -> Fields:
     }
     if isinstance(error, FatalError):
         fields["dead"] = True
-    elif "backoffMs" not in popped:  # Otherwise the node applies the back-off of the push.
-        full_ms = min(1000 * 2 ** (popped["deliveries"] - 1), 300_000)
-        fields["delayMs"] = round(full_ms * random.uniform(0.5, 1))
     return fields

@@ -13,7 +13,7 @@ import {
   unconfirmedMove,
   UnrecoverableError,
 } from "./job-errors.ts";
-import { badValue, clamped, isCustom, retryDelayMs } from "./job-options.ts";
+import { badValue, clamped, isCustom, retryDelayMs, storedOptions } from "./job-options.ts";
 import { scheduleOf } from "./job-schedulers.ts";
 import type { JobStore } from "./job-store.ts";
 import { type Job, type JobOwner, jobOf, limitStacktrace, storedJobOf } from "./job.ts";
@@ -168,7 +168,7 @@ async function failJob(
   // Each retry would repeat the work up to a refusal, and then meet it again.
   const isFinal =
     task.isLast || isUnrecoverable(error) || isRefusal(error) || (hadAttempts && !hasAttempts);
-  const delay = isFinal ? noRetry : await backoffOf(worker, job, error);
+  const delay = isFinal ? noRetry : await backoffOf(worker, task, job, error);
   const dead = delay === noRetry;
   await task.nack({ reason, dead, ...(!dead && delay !== undefined && { delay }) });
   job.attemptsMade++;
@@ -182,11 +182,13 @@ async function failJob(
 /** The delay before the next attempt, or `noRetry`. A missing or failing strategy ends the job. */
 async function backoffOf(
   { opts, emit }: Processing,
+  task: Delivered,
   job: Job,
   error: unknown,
 ): Promise<number | undefined> {
   const backoff = job.opts.backoff as BackoffOptions | undefined;
-  if (!backoff) return undefined;
+  // BullMQ retries at once. A task from a native producer keeps the library's back-off.
+  if (!backoff) return storedOptions(task.metadata).attempts ? 0 : undefined;
   const attemptsMade = job.attemptsMade + 1;
   if (!isCustom(backoff)) return retryDelayMs(backoff, attemptsMade);
   try {

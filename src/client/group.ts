@@ -127,7 +127,7 @@ export class Group {
   }
 
   /**
-   * Returns a task to its queue, after an optional delay. Aborts the group if the lease is lost.
+   * Returns a task to its queue, as `task.nack` does. Aborts the group if the lease is lost.
    * @example group.nack(task, { delay: "1m" });
    */
   nack(task: Task<unknown>, options?: NackOptions): void {

@@ -13,7 +13,7 @@ suite("truba/bullmq keeps the order of calls", () => {
   const deduplication = { id: "d", ttl: 3_600_000 };
   async function failedJob(queue: Queue) {
     const job = await queue.add("old", 1, { deduplication });
-    await (await db.queue(queue.name).pop())?.nack({ reason: "broken" });
+    await (await db.queue(queue.name).pop())?.nack({ delay: 0, reason: "broken" });
     return job;
   }
 

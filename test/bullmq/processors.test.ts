@@ -7,7 +7,7 @@ import { silentLogger } from "../../src/base/logger.ts";
 import { type BullMq, type Job, type JobsOptions, withTruba } from "../../src/bullmq.ts";
 import { Queue as NativeQueue } from "../../src/client/queues/queue.ts";
 import { Task } from "../../src/client/queues/task.ts";
-import { open, type Truba } from "../../src/index.ts";
+import { open, type Truba, VirtualClock } from "../../src/index.ts";
 import { pluck } from "../support/checks.ts";
 
 suite("truba/bullmq beyond the comparison", { timeout: 60_000 }, () => {
@@ -91,6 +91,19 @@ suite("truba/bullmq beyond the comparison", { timeout: 60_000 }, () => {
     let kept: Job | undefined;
     await run("late", (job) => void (kept = job), {});
     await assert.rejects(must(kept).updateData(2), { message: /outside the job's processor/ });
+  });
+
+  test("a job without a backoff is retried at once, and a native task keeps its own", async () => {
+    const clock = new VirtualClock();
+    await using own = await open({ memory: true, clock, logger: silentLogger });
+    const { Queue, Worker } = withTruba(own);
+    await new Queue("eager").add("a", "job", { attempts: 3 });
+    const tasks = own.queue("eager");
+    await tasks.push('"task"', { maxDeliveries: 3, backoff: { first: "1h" } });
+    const worker = new Worker("eager", async () => assert.fail("broken"));
+    await clock.advance(100);
+    assert.deepEqual(await tasks.count(), { waiting: 0, delayed: 1, leased: 0, dead: 1 });
+    await worker.close();
   });
 
   test("a missing or failing backoffStrategy is reported, and the job fails with its own error", async () => {

@@ -56,7 +56,7 @@ for (const way of ways) {
       const consumed = await tasks({ maxDeliveries: 1 });
       await using consumer = consumed.consume();
       await consumed.push("a");
-      await must((await consumer.next()).value).nack({ reason: refused() });
+      await must((await consumer.next()).value).nack({ delay: 0, reason: refused() });
       assert.deepEqual(await consumed.dead(), { deliveries: 1, reason });
 
       const orders = await kind({ repeats: 2 });
@@ -92,7 +92,7 @@ for (const way of ways) {
         for (const taker of ["worker", "consumer"]) {
           const jobs = await tasks({ maxDeliveries });
           await jobs.pushMany(["first", "second"]);
-          if (isRetry) for (const task of await jobs.popMany(2)) await task.nack();
+          if (isRetry) for (const task of await jobs.popMany(2)) await task.nack({ delay: 0 });
           const gate = new Gate();
           const seen: string[] = [];
           const handle = (task: { text(): string }) => (seen.push(task.text()), gate.opened);
@@ -114,7 +114,7 @@ for (const way of ways) {
     test("a consumer gets redelivered tasks while it still holds unsettled ones", async () => {
       const jobs = await tasks({});
       await jobs.pushMany(["a", "b", "c"]);
-      for (const task of await jobs.popMany(3)) await task.nack();
+      for (const task of await jobs.popMany(3)) await task.nack({ delay: 0 });
       await using consumer = jobs.consume();
       for (const text of "abc") assert.equal((await consumer.next()).value?.text(), text);
     });

@@ -265,7 +265,7 @@ suite("work that keeps losing its worker runs alone", () => {
   test("an onDead hook that has lost two workers kills no further task", async (t) => {
     await using it = await farm(t, { maxDeliveries: 1 });
     await it.b.push("bad 5");
-    await (await it.b.pop())?.nack();
+    await (await it.b.pop())?.nack({ delay: 0 });
     await it.a.pushMany(Array<string>(30).fill("good 13000"));
     it.start((db, work) => {
       db.queue("a").work((task) => work(task.text()));
@@ -280,7 +280,7 @@ suite("work that keeps losing its worker runs alone", () => {
     test(`an onDead hook that waits to run alone does not start after a ${how}`, async (t) => {
       await using it = await farm(t, { maxDeliveries: 1 });
       await it.b.push("bad 5");
-      await (await it.b.pop())?.nack();
+      await (await it.b.pop())?.nack({ delay: 0 });
       await it.a.push("good 20000", { delay: "50s" });
       let stop: (() => unknown) | undefined;
       it.start((db, work) => {

@@ -101,7 +101,7 @@ function failed(
       replica.call("queue.nack", {
         ...pop(replica),
         ...failureOf(idOf(task)),
-        ...(left === 1 && last),
+        ...(left === 1 ? last : { delayMs: 0 }),
       });
     }
   });
@@ -219,7 +219,7 @@ export const itemKinds: Readonly<Record<string, ItemKind>> = {
   ),
   "failed sessions": sessions((replica, index) => {
     const held = replica.call("session.new", { kind: "job", data: payload });
-    replica.call("session.turn", { ...held, next: "retry", ...failureOf(index) });
+    replica.call("session.turn", { ...held, next: "retry", afterMs: 0, ...failureOf(index) });
     return held;
   }),
   "runs with their own group": {

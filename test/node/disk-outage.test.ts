@@ -184,10 +184,10 @@ suite("an outage on a full disk (P8)", () => {
     const { tasks } = await world.call("queue.pop", { queue: "q", count: 16 });
     const nack = { queue: "q", leases: tasks.map(({ task, lease }) => ({ task, lease })) };
     const full = { code: "DISKFULL", message: /a queue leases at most 16 tasks/ };
-    for (const fields of [{ reason: "down" }, { delayMs: 1 }])
+    for (const fields of [{ reason: "down", delayMs: 0 }, { delayMs: 1 }, {}])
       await assert.rejects(world.call("queue.nack", { ...nack, ...fields }), full);
     await assert.rejects(world.call("queue.pop", { queue: "q" }), full);
-    await world.call("queue.nack", nack);
+    await world.call("queue.nack", { ...nack, delayMs: 0 });
     assert.equal((await world.call("queue.pop", { queue: "q" })).tasks.length, 1);
   });
 

@@ -144,7 +144,7 @@ export class Writer {
     // One task is dead, one has a half-day lease with no owner, and one is leased by a connection
     // that closes.
     const { task, lease } = await this.pop(jobs);
-    await this.call("QUEUE.NACK", jobs, task, lease);
+    await this.call("QUEUE.NACK", jobs, task, lease, "DELAY", "0");
     await this.post("/v1/queue.pop", "POST", "application/json", {
       queue: jobs,
       leaseMs: 43_200_000,

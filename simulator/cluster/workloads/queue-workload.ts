@@ -188,9 +188,9 @@ export class QueueWorkload {
 
   #nack(held: readonly HeldTask[], random: Random): AnyRequest {
     const { delayMaxMs } = this.shape;
-    const delay = chance(random, 0.4) ? { delayMs: 1 + randomBelow(random, delayMaxMs) } : {};
+    const delayMs = chance(random, 0.4) ? 1 + randomBelow(random, delayMaxMs) : 0;
     const uncounted = chance(random, 0.15) ? { uncounted: true } : {};
-    return { verb: "queue.nack", request: { ...leasesOf(held), ...delay, ...uncounted } };
+    return { verb: "queue.nack", request: { ...leasesOf(held), delayMs, ...uncounted } };
   }
 
   /**

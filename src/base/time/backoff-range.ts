@@ -6,6 +6,9 @@ export interface BackoffRange {
   readonly maxMs: number;
 }
 
+/** State machines apply it, so another range needs a new feature level. */
+export const defaultBackoff = backoffRange(limits.backoffDefaultFirstMs);
+
 export function backoffRange(firstMs: number, maxMs = defaultMaxMs(firstMs)): BackoffRange {
   return { firstMs, maxMs: Math.min(maxMs, limits.delayMaxMs) };
 }

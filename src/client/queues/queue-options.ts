@@ -41,7 +41,7 @@ export type TaskOptions = {
   readonly keepDead?: KeepRule | undefined;
   /** Overrides the queue's `maxDeliveries` for this task; 0 = unlimited. */
   readonly maxDeliveries?: number | undefined;
-  /** Overrides the worker's `backoff`, and also delays a `nack` that has no `delay`. */
+  /** Overrides the `backoff` of the worker, and the default one of a `nack`. */
   readonly backoff?: BackoffOptions | undefined;
   /**
    * The task's priority. A queue without priorities accepts only 0 (else PRIORITYOUTOFRANGE).

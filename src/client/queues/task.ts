@@ -19,7 +19,10 @@ import { traitsOf } from "../error-traits.ts";
 
 /** Options of `nack`. */
 export interface NackOptions {
-  /** How long to wait before redelivery. Default: the task's own `backoff`, or no delay. */
+  /**
+   * How long to wait before redelivery; 0 returns the task at once. Default: the `backoff` of the
+   * task, or else of its worker, or else 1 s to 5 min. With `uncounted`, the default is 0.
+   */
   readonly delay?: Duration | undefined;
   /** Why the task failed, as text or an error. The reason and stack are stored with the task. */
   readonly reason?: unknown;
@@ -276,8 +279,8 @@ export class Task<Out, ResultInput = unknown> implements AsyncDisposable {
   }
 
   /**
-   * Returns the task to its place in the queue, after an optional delay. After its last delivery it
-   * is dead instead. Rejects as {@link ack}.
+   * Returns the task to its place in the queue, after its backoff or a given delay. After its last
+   * delivery it is dead instead. Rejects as {@link ack}.
    * @example await task.nack({ delay: "1m", reason: "the mailbox is full" });
    */
   async nack(options?: NackOptions): Promise<void> {
@@ -333,7 +336,9 @@ export function nackFields(
   options: NackOptions | undefined,
 ): NackFields {
   const { delay, reason, dead, uncounted } = optionsOf(options, nackNames, "nack");
-  const delayMs = optionalDelayMs(delay, "delay");
+  let delayMs = optionalDelayMs(delay, "delay");
+  if (dead !== true && uncounted !== true)
+    delayMs ??= held.workerBackoff?.delayMs(held.deliveries, undefined, held.backoff);
   const isOfRun = held.idempotencyKey !== undefined;
   return present({
     delayMs,

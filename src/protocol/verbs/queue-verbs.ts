@@ -258,7 +258,7 @@ export const queueVerbs = defineVerbs(common, {
       leases,
       delayMs: delayMs.option(
         "DELAY",
-        "delay before the task can be delivered (default: its own back-off, or none)",
+        "delay before the task can be delivered (default: its own back-off, or else 1s, doubled with each attempt up to 5m; none if uncounted)",
       ),
       uncounted: flag("do not count this delivery as an attempt").option("UNCOUNTED"),
       reason: reason.option(

@@ -228,7 +228,7 @@ export const sessionVerbs = defineVerbs(common, {
       ).option("NEXT"),
       afterMs: afterMs.option(
         "AFTER",
-        "delay until the session is due again after sleep, retry or release (default: 0)",
+        "delay until the session is due again after sleep, retry or release (default: 0; for retry 1s, doubled with each consecutive retry up to 5m)",
       ),
       reason: text("failure reason for retry or dead, stored as the session's last error").option(
         "REASON",

@@ -204,7 +204,7 @@ test("the node logs the deaths that no handler has seen, at a bounded rate", asy
   await using here = await virtual({ maxDeliveries: 1, lease: "3s" });
   const { jobs, clock, lines } = here;
   const [first] = await jobs.pushMany(Array<string>(500).fill("a"));
-  await (await jobs.pop())?.nack({ reason: "seen" });
+  await (await jobs.pop())?.nack({ delay: 0, reason: "seen" });
   for (let round = 0; round < 5; round++) {
     await jobs.popMany(100);
     await clock.advance("3s");

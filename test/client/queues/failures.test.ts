@@ -182,7 +182,7 @@ suite("queues over broken connections", () => {
     for await (const task of db.queue("default").consume({ prefetch: 4 })) {
       assert.equal((await watch.queue("default").count()).leased, 1);
       assert.equal(task.settled, false);
-      await task.nack();
+      await task.nack({ delay: 0 });
       break;
     }
     await db.close();

@@ -122,7 +122,7 @@ suite("the wait of a queue", () => {
     };
     assert.equal(await waitAfter(() => other.move(task, { to: queue.name })), 5_000);
     assert.equal(await waitAfter(() => queue.move(task, { priority: 0 })), 30_000);
-    assert.equal(await waitAfter(async () => must(await queue.pop()).nack()), 5_000);
+    assert.equal(await waitAfter(async () => must(await queue.pop()).nack({ delay: 0 })), 5_000);
     await must(await queue.pop()).nack({ dead: true });
     assert.equal(await waitAfter(() => queue.revive()), 5_000);
   });

@@ -33,7 +33,7 @@ test("a client keeps only the queues in use, whose tasks still get their notices
   for (const each of [popped, idle]) await each.push("a");
   const tasks: Task<unknown>[] = [must(await popped.pop())];
   const first = must(await idle.pop());
-  await first.nack();
+  await first.nack({ delay: 0 });
   worked.work((task) => (tasks.push(task), new Promise(() => {})));
 
   await useOthers(db, "other");

@@ -35,7 +35,7 @@ async function fill(db: Truba, name: string): Promise<void> {
     { value: "", delay: "1h", ...pending },
   ]);
   for (let i = 0; i < 2; i++) await must(await jobs.pop()).ack({ result: large });
-  for (let i = 0; i < 2; i++) await must(await jobs.pop()).nack();
+  for (let i = 0; i < 2; i++) await must(await jobs.pop()).nack({ delay: 0 });
 }
 
 async function check(db: Truba, name: string): Promise<void> {

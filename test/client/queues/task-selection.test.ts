@@ -41,9 +41,9 @@ for (const way of ways)
     test("keepDeliveries gives a dead task one more attempt (Q81)", async () => {
       const jobs = await here.queue(definition);
       const { task } = await jobs.push(1, { key: "k" });
-      await must(await jobs.pop()).nack();
+      await must(await jobs.pop()).nack({ delay: 0 });
       for (const which of [{}, { task }, { key: "k" }, { match: "k" }]) {
-        await must(await jobs.pop()).nack();
+        await must(await jobs.pop()).nack({ delay: 0 });
         assert.equal(await jobs.revive({ ...which, keepDeliveries: true }), 1);
       }
       assert.equal((await jobs.task(task))?.deliveries, 5);

@@ -53,7 +53,7 @@ for (const way of ways)
       await assert.rejects(held.update({ value: "x".repeat(200_000), metadata }), {
         code: "PAYLOADTOOLARGE",
       });
-      await held.nack();
+      await held.nack({ delay: 0 });
       await assert.rejects(held.update({ value: "late" }), { code: "LEASELOST" });
       const stored = must(await jobs.task(task));
       assert.deepEqual([stored.value, stored.metadata], ["first", undefined]);

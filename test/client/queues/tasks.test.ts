@@ -86,7 +86,7 @@ for (const way of ways) {
     test("a dead task keeps the failure reasons from nacks and workers, truncating long ones", async () => {
       const { jobs } = await make({ maxDeliveries: 2, deadLetter: "{t}.dead", keep: "1m" });
       const { task } = await jobs.push("a");
-      await must(await jobs.pop()).nack({ reason: "ü".repeat(9_000) });
+      await must(await jobs.pop()).nack({ delay: 0, reason: "ü".repeat(9_000) });
       await using _worker = jobs.work(quiet, ({ deliveries }) => {
         throw new Error(`try ${deliveries}`);
       });
@@ -132,7 +132,7 @@ for (const way of ways) {
       };
       const ended = assert.rejects(read(), { code: "NOQUEUE" });
       await jobs.pushMany(["a", "b"]);
-      await must(await jobs.pop()).nack();
+      await must(await jobs.pop()).nack({ delay: 0 });
       await must(await jobs.pop()).ack();
       await until(() => types.length === 4, "four events came");
       assert.deepEqual(types, ["failed", "dead", "done", "empty"]);

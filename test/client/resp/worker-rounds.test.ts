@@ -28,7 +28,10 @@ async function work(payloads: readonly Buffer[], givesBack: (count: number) => b
   const entries = () => pair.server.node.partitions.reduce((sum, each) => sum + each.position, 0);
   const before = entries();
   const seen: Uint8Array[] = [];
-  jobs.work({ prefetch: 1 }, (task) => void (givesBack(seen.push(task.bytes())) && task.nack()));
+  jobs.work(
+    { prefetch: 1 },
+    (task) => void (givesBack(seen.push(task.bytes())) && task.nack({ delay: 0 })),
+  );
   await pair.clock.advanceSettled(5_000);
   return { seen, entries: entries() - before };
 }

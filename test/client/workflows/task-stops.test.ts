@@ -202,7 +202,7 @@ suite("the stop of a running task", () => {
     const first = await w.pop();
     await w.after("5s");
     await w.runs.retry("r", { from: "note" });
-    await first.nack();
+    await first.nack({ delay: 0 });
     await w.after();
     await (await w.pop()).ack({ result: "parcel" });
     assert.deepEqual((await w.after()).result, ["parcel", 1]);
@@ -257,7 +257,7 @@ suite("the stop of a running task", () => {
 
 suite("undoUnfinished of a task", () => {
   const deliveries = {
-    fails: (task: Task<string>) => task.nack({ reason: "down" }),
+    fails: (task: Task<string>) => task.nack({ delay: 0, reason: "down" }),
     "is given back": (task: Task<string>) => task.nack({ uncounted: true }),
     "is declined": (task: Task<string>) => task.nack({ dead: true, reason: new FatalError("no") }),
     "is abandoned": () => Promise.resolve(),
@@ -296,7 +296,7 @@ suite("undoUnfinished of a task", () => {
     await w.start();
     const task = await w.pop();
     await w.runs.retry("r", { from: "ship" });
-    await task.nack();
+    await task.nack({ delay: 0 });
     await w.after();
     await w.cancel();
     assert.deepEqual(w.undoKeys, [task.idempotencyKey]);
@@ -306,7 +306,7 @@ suite("undoUnfinished of a task", () => {
     await using w = await shop();
     await w.deploy((run) => run.scope("s", { undoUnfinished: true }, (ctx) => w.ship(ctx)));
     await w.start();
-    await (await w.pop()).nack();
+    await (await w.pop()).nack({ delay: 0 });
     assert.deepEqual([await w.cancel(), w.ran], ["cancelled", []]);
   });
 });

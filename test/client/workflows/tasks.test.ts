@@ -91,7 +91,7 @@ suite("the tasks of a run", () => {
     await w.start();
     await w.tasks.push("of no run", { priority: 4 });
     const first = await w.pop();
-    await first.nack();
+    await first.nack({ delay: 0 });
     const keys = (await w.tasks.popMany(4)).map((task) => task.idempotencyKey);
     assert.deepEqual([new Set(keys).size, keys[0], keys[3]], [4, first.idempotencyKey, undefined]);
   });
@@ -110,7 +110,7 @@ suite("the tasks of a run", () => {
     const [first, second] = await other.popMany(2);
     await Promise.all([first?.ack({ result: '"a"' }), w.runs.cancel("r")]);
     assert.deepEqual([(await w.after()).state, second?.signal.aborted], ["waiting", true]);
-    await second?.nack();
+    await second?.nack({ delay: 0 });
     assert.deepEqual([(await w.after()).state, w.ran], ["cancelled", ["undo a"]]);
   });
 

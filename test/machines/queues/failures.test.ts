@@ -41,7 +41,10 @@ class World extends QueueWorld {
   }
 
   fail(lease: Lease, fields: object): void {
-    assert.equal(codeOf(this.do("queue.nack", { queue, leases: [lease], ...fields })), "settled");
+    assert.equal(
+      codeOf(this.do("queue.nack", { queue, leases: [lease], delayMs: 0, ...fields })),
+      "settled",
+    );
   }
 
   failuresOf(task: number) {

@@ -1,11 +1,12 @@
 /**
- * A simple model of a partition's queues, built from lists. It shares only the request types with
- * the real machine. All priorities are bigints. It begins at feature level 1, and may be upgraded
- * to the newest.
+ * A simple model of a partition's queues, built from lists. It shares only the request types and the
+ * jitter with the real machine. All priorities are bigints. It begins at feature level 1, and may
+ * be upgraded to the newest.
  */
 import { isDeepStrictEqual } from "node:util";
 import { must } from "../../../src/base/assert.ts";
 import { present } from "../../../src/base/present.ts";
+import { jitterOf } from "../../../src/machines/jitter.ts";
 import type { Outcome } from "../../../src/machines/outcome.ts";
 import type { QueueSettings, TaskState } from "../../../src/protocol/results/queue-results.ts";
 import { type Lease, type RequestOf } from "../../../src/protocol/verbs/requests.ts";
@@ -470,7 +471,14 @@ export class QueueModel {
   #nack(task: ModelTask, { delayMs, uncounted, unstarted, dead }: RequestOf<"queue.nack">): void {
     if (unstarted && task.wasPurged) this.#drop(task, "removed");
     else if (unstarted || uncounted) this.#giveBack(task, "uncounted", delayMs);
-    else this.#giveBack(task, dead ? "fatal" : "failed", delayMs);
+    else this.#giveBack(task, dead ? "fatal" : "failed", delayMs ?? this.#backoffMs(task));
+  }
+
+  #backoffMs({ number, deliveries }: ModelTask): number {
+    if (!this.isUpgraded) return 0;
+    const moment = { number: this.number, timestamp: this.timestamp, position: 0, seed: 0 };
+    const fullMs = Math.min(1_000 * 2 ** (deliveries - 1), 300_000);
+    return Math.round(fullMs * (0.5 + jitterOf(moment, number) / 2));
   }
 
   #lose(task: ModelTask): void {

@@ -220,7 +220,12 @@ export class QueueWorld {
     assert.deepEqual(outcome, settled(leases.length));
   }
 
-  nack(queue: string, lease: Lease, options: { delayMs?: number; uncounted?: boolean } = {}): void {
+  /** Without options, the task returns at once. */
+  nack(
+    queue: string,
+    lease: Lease,
+    options: { delayMs?: number; uncounted?: boolean } = { delayMs: 0 },
+  ): void {
     const outcome = this.do("queue.nack", { queue, leases: [lease], ...options });
     assert.deepEqual(outcome, settled(1));
   }

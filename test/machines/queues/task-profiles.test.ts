@@ -52,7 +52,7 @@ suite("names and overrides of tasks", () => {
     const world = worldOf();
     const task = world.push({ queue, backoffMs: 1_000, backoffMaxMs: 5_000 });
     for (const fullMs of [1_000, 2_000, 4_000, 5_000, 5_000]) {
-      fail(world);
+      world.nack(queue, world.popOne(queue), {});
       const delayMs = delayOf(world, task);
       assert.ok(delayMs >= fullMs / 2 && delayMs <= fullMs, `${delayMs} of ${fullMs} ms`);
       world.advance(delayMs);
@@ -67,11 +67,29 @@ suite("names and overrides of tasks", () => {
     assert.equal(delayOf(world, task), 0);
   });
 
+  test("Q41: a counted nack without a delay gets the default back-off", () => {
+    const world = worldOf();
+    const task = world.push({ queue });
+    for (let attempt = 1; attempt < 20; attempt++) {
+      world.nack(queue, world.popOne(queue), {});
+      const [delayMs, fullMs] = [delayOf(world, task), Math.min(500 * 2 ** attempt, 300_000)];
+      assert.ok(delayMs >= fullMs / 2 && delayMs <= fullMs, `${delayMs} of ${fullMs} ms`);
+      world.advance(delayMs);
+    }
+    const eager = worldOf();
+    eager.push({ queue });
+    for (const options of [{ uncounted: true }, { delayMs: 0 }]) {
+      eager.nack(queue, eager.popOne(queue), options);
+      assert.deepEqual(eager.counts(queue), [1, 0, 0, 0]);
+    }
+  });
+
   test("Q42: a dead letter follows its new queue, and a revive or move brings its overrides back", () => {
     const world = worldOf({ deadLetter: other });
     const task = world.push({ queue, name: "mail", maxDeliveries: 1, backoffMs: 9_000 });
     fail(world);
-    fail(world, other);
+    world.nack(other, world.popOne(other), {});
+    world.advance(1_000);
     const letter = must(world.peek(other)[0]);
     assert.deepEqual([letter.name, letter.maxDeliveries], ["mail", undefined]);
     assert.deepEqual(pluck(world.peek(queue, { state: "dead" }), "maxDeliveries"), [1]);

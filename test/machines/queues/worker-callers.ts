@@ -239,7 +239,7 @@ export class WorkerCallers {
     const { number: task, lease } = this.#draws.pick(leased);
     const request = { queue, leases: [{ task, lease }] };
     return this.#draws.pick([
-      ask("queue.nack", request),
+      ask("queue.nack", this.#draws.oneIn(3) ? request : { ...request, delayMs: 0 }),
       ask("queue.nack", { ...request, dead: true }),
       ask("queue.nack", { ...request, unstarted: true }),
       ask("queue.extend", { ...request, begin: true }),

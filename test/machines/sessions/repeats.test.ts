@@ -5,6 +5,8 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";
+import { maxLevel } from "../../../src/base/feature-level.ts";
+import { levelOperation } from "../../../src/machines/members/level.ts";
 import { kindsOperation } from "../../../src/machines/sessions/session-operation.ts";
 import { pluck } from "../../support/checks.ts";
 import { SessionReplica, bob, kind } from "./session-replica.ts";
@@ -38,6 +40,25 @@ suite("session repeats (P4)", () => {
     const replica = newReplica(1);
     const session = replica.stored(0);
     assert.equal(repeat(replica, session), "dead");
+  });
+
+  test("a retry without a delay gets the default back-off, and one with 0 is due at once", () => {
+    const replica = newReplica(0);
+    const session = replica.stored(0);
+    const retry = (delay: { afterMs?: number }): number => {
+      const { epoch } = must(replica.take(["mail"])[0]);
+      replica.call("session.turn", { session, epoch, next: "retry", ...delay });
+      const delayMs = replica.get(session).dueAtMs - replica.moment.timestamp;
+      replica.pass(delayMs);
+      return delayMs;
+    };
+    assert.equal(retry({}), 0, "below feature level 6");
+    replica.apply(levelOperation(maxLevel));
+    for (const fullMs of [2_000, 4_000, 8_000]) {
+      const delayMs = retry({});
+      assert.ok(delayMs >= fullMs / 2 && delayMs <= fullMs, `${delayMs} of ${fullMs} ms`);
+    }
+    assert.deepEqual([retry({ afterMs: 0 }), retry({ afterMs: -0 })], [0, 0]);
   });
 
   test("maxRepeats 0 allows unlimited repeats", () => {

@@ -23,7 +23,7 @@ test(
     await jobs.create();
     assert.match(await typed("queue pushmany doubles 4 1 2 3 4 group a"), /^task +\d+/);
     await jobs.pushMany([5, 6, 7, 8], { group: "b" });
-    await (await jobs.pop())?.nack({ reason: "not yet" });
+    await (await jobs.pop())?.nack({ delay: 0, reason: "not yet" });
     assert.match(await typed("queue peek doubles"), /group +failures\n.* a +not yet\n/);
 
     const tasks = (await jobs.peek()).map(({ task }) => task);
