@@ -6,6 +6,8 @@ import type { Node } from "../../src/node/node.ts";
 export interface ClusterPort {
   /** How many partitions there are; the same on every host. */
   readonly partitions: number;
+  /** Set if the run begins below the highest feature level. */
+  readonly upgrades?: object | undefined;
   /**
    * Set if not every node has every replica, so record requests must be routed as the public
    * interfaces route them.

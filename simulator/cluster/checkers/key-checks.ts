@@ -8,17 +8,24 @@ import { SimulationError } from "../../node-state.ts";
 import { type StateCall, outcomeOf, stepsOf } from "../workloads/state-call.ts";
 import { eventsByTask } from "./task-checks.ts";
 
-/** Throws SimulationError. */
-export function checkKeys(queue: string, calls: readonly StateCall[], queues: QueueMachine): void {
+/** Throws SimulationError. In a run with an upgrade, an early replacement leaves dead tasks. */
+export function checkKeys(
+  queue: string,
+  calls: readonly StateCall[],
+  queues: QueueMachine,
+  hasUpgrade: boolean,
+): void {
   const fail = (text: string): never => {
     throw new SimulationError(`key: in ${queue}, ${text}`);
   };
   const { waiting, delayed, leased } = queues.read("queue.count", { queue });
   if (waiting + delayed + leased > 0) fail(`${waiting + delayed + leased} tasks are never worked`);
   const ends = [...eventsByTask(queues, queue).values()]
-    .flatMap((events) => events.at(-1) ?? [])
+    // A later push may cancel a dead task, but its work has ended with its death.
+    .flatMap((events) => events.find(({ type }) => type === "dead") ?? events.at(-1) ?? [])
     .filter(({ task }) => task !== 0)
     .sort((a, b) => a.task - b.task);
+  const { tasks: dead } = queues.read("queue.peek", { queue, state: "dead", count: 1_000 });
   const deliveries: DeliveredTask[] = [];
   for (const { call, index, step } of stepsOf(calls)) {
     const outcome = outcomeOf(call, index);
@@ -26,6 +33,9 @@ export function checkKeys(queue: string, calls: readonly StateCall[], queues: Qu
     if (outcome?.kind !== "pushed" || step.verb !== "queue.push") continue;
     const { key, ifExists } = step.request;
     if (outcome.duplicate && ifExists === "replace") fail(`a replacement of ${key} was ignored`);
+    const hasOlderDead = dead.some((old) => old.key === key && old.task < outcome.task);
+    if (ifExists === "replace" && hasOlderDead && !hasUpgrade)
+      fail(`a dead task with key ${key} has outlasted its replacement ${outcome.task}`);
     if (!ends.some((end) => end.task === outcome.task && end.key === key))
       fail(`task ${outcome.task} with key ${key} is gone without an event`);
   }
@@ -38,7 +48,7 @@ export function checkKeys(queue: string, calls: readonly StateCall[], queues: Qu
   }
 }
 
-/** `ends` has the last event of each task of one key, in push order. */
+/** `ends` has the end of each task of one key, in push order. */
 function problemOf(
   ends: readonly QueueEvent[],
   deliveries: readonly DeliveredTask[],

@@ -28,8 +28,10 @@ export class KeyWorkload implements MachineWorkload {
   readonly #book: StateBook;
   readonly #random: Random;
   readonly #queues: readonly KeyedQueue[];
+  readonly #hasUpgrade: boolean;
 
-  constructor(random: Random, book: StateBook) {
+  constructor(random: Random, book: StateBook, hasUpgrade: boolean) {
+    this.#hasUpgrade = hasUpgrade;
     this.#book = book;
     this.#random = random;
     this.#queues = book.tags.map((tag, partition) => ({
@@ -90,7 +92,8 @@ export class KeyWorkload implements MachineWorkload {
   check(end: EndState): CheckReport {
     for (const { queue, partition } of this.#queues.filter(({ isCreated }) => isCreated)) {
       const own = this.#book.calls.filter((call) => call.partition === partition);
-      for (const { stack } of end.replicas(partition)) checkKeys(queue, own, stack.queues);
+      for (const { stack } of end.replicas(partition))
+        checkKeys(queue, own, stack.queues, this.#hasUpgrade);
     }
     return this.#book.report();
   }

@@ -153,7 +153,7 @@ export class Workload {
     if (oracle !== undefined && chance(random, 1 / 3))
       this.#tasks = new TaskWorkload(random, newBook());
     else if (oracle !== undefined && chance(random, 1 / 2))
-      this.#tasks = new KeyWorkload(random, newBook());
+      this.#tasks = new KeyWorkload(random, newBook(), cluster.upgrades !== undefined);
     this.#machines = [this.records, this.states, this.#schedules ?? [], this.#tasks ?? []].flat();
     if (this.#schedules !== undefined) trace("the run has schedules");
     trace(`clients: ${JSON.stringify(this.shape)}, records: ${JSON.stringify(this.records.shape)}`);

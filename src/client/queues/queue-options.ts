@@ -75,8 +75,8 @@ export type TaskOptions = {
   readonly key?: string | undefined;
   /**
    * What happens if a task already has the `key`. `"keep"` adds nothing and returns the old task.
-   * `"replace"` cancels the old task. If the old task is leased, the new one instead waits until
-   * that delivery ends. Default `"keep"`.
+   * `"replace"` cancels the old task, and the dead tasks with this key. If the old task is leased,
+   * the new one instead waits until that delivery ends. Default `"keep"`.
    */
   readonly ifExists?: "keep" | "replace" | undefined;
   /**

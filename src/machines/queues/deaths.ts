@@ -4,7 +4,7 @@
  *
  * A dead letter may be acknowledged before the hook of its former queue has run. So that queue keeps
  * a *copy* under a number of its own, with a delivery row and notes like any dead task. A task
- * that a keep rule removes before its hook has ended becomes a copy under its old number.
+ * that a keep rule or a push removes before its hook has ended becomes a copy under its old number.
  */
 import { must } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";

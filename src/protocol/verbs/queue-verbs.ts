@@ -152,7 +152,7 @@ export const queueVerbs = defineVerbs(common, {
       ),
       ifExists: choice(
         ["keep", "replace"],
-        "if a task has this key: keep it and add nothing (default), or replace it; a leased task ends first",
+        "if a task has this key: keep it and add nothing (default), or replace it and the key's dead tasks; a leased task ends first",
       ).option("IFEXISTS"),
       dedupForMs: duration(
         "keep the deduplication id for this time instead of the queue's window, or until the task is cancelled or purged",

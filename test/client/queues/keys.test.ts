@@ -45,6 +45,16 @@ for (const way of ways)
       assert.equal(await jobs.task({ key: "other" }), undefined);
     });
 
+    test("Q31: no revive delivers a value that a push has replaced, and its result says so", async () => {
+      const jobs = await here.queue(definition);
+      const { task } = await jobs.push("old", replacing);
+      await killAll(jobs);
+      await jobs.push("new", replacing);
+      await must(await jobs.pop()).ack();
+      assert.deepEqual([await jobs.revive(), await jobs.revive({ match: "old" })], [0, 0]);
+      await assert.rejects(jobs.result(task), { message: /is cancelled: replaced$/ });
+    });
+
     test("Q34: the result of a key follows its replacements, and fails if it is cancelled", async () => {
       const jobs = await here.queue(definition);
       await jobs.push("a", { key });

@@ -325,6 +325,7 @@ export class QueueModel {
     if (!takes(settings, priority)) return error("PRIORITYOUTOFRANGE");
     if ((queued ?? replaced) === undefined && this.#isFull(queue)) return error("QUEUEFULL");
     recordId(this.content, push, number, known);
+    if (request.ifExists === "replace") this.#replaceDead(request.queue, request.key);
     if (keeper !== undefined) removeKept(this.content, keeper.number);
     if (running !== undefined) this.#recall(request.queue, running);
     const delayMs = request.delayMs ?? 0;
@@ -497,14 +498,24 @@ export class QueueModel {
     }
     const dies = countEnd(task, queue.settings, end);
     // Below level 4, a lowered limit also kills a task that returns uncounted.
-    if (dies || (!this.isUpgraded && countEnd(task, queue.settings, "failed")))
+    if (dies || (!this.isUpgraded && countEnd(task, queue.settings, "failed"))) {
+      const key = task.origin === undefined && this.isUpgraded ? task.key : undefined;
       this.#kill(task, queue.settings, lastLease);
-    else if (isPurged) this.#drop(task, "removed");
+      if (this.#holders(queue.number, key).queued) this.#replaceDead(queue.name, key);
+    } else if (isPurged) this.#drop(task, "removed");
     else if (task.expiresAtMs > 0 && task.expiresAtMs <= this.timestamp) this.#drop(task);
     else if (task.origin === undefined && this.#holders(task.queue, task.key).queued)
       this.#drop(task);
     else if (delayMs > 0) Object.assign(task, { state: "delayed", due: this.timestamp + delayMs });
     else task.state = "waiting";
+  }
+
+  #replaceDead(name: string, key: string | undefined): void {
+    for (const task of this.isUpgraded ? this.#deadOf(name) : []) {
+      if (!this.#hasKey(task, name, key)) continue;
+      if (task.state === "dead" && !this.#isGone(task)) removeKept(this.content, task.number);
+      else this.#drop(task);
+    }
   }
 
   #kill(task: ModelTask, { deadLetter, onDead }: QueueSettings, lastLease: number): void {

@@ -76,7 +76,7 @@ export function keepCopy(tables: QueueTables, moment: Moment, task: number, deat
   deaths.copies.put({ ...row, number }, tasks.payload(task));
 }
 
-/** Removes a dead task for a keep rule. If its hook has yet to end, it becomes its own copy. */
+/** For a keep rule or a replacing push. If its hook has yet to end, the task becomes its own copy. */
 export function removeDeadTask(tables: QueueTables, queue: QueueState, number: number): void {
   const { tasks, deliveries, deaths } = tables;
   const death = must(deathOf(tables, number));

@@ -5,8 +5,12 @@ import type { Moment } from "../../machine.ts";
 import type { ErrorOutcome } from "../../outcome.ts";
 import type { QueueTables } from "../queue-tables.ts";
 import type { QueueState } from "../queue.ts";
+import { dead } from "../rows/delivery-row.ts";
+import { supports } from "../../rule-levels.ts";
+import { removeDeadTask } from "./dead-tasks.ts";
 import { maybeExpireKept } from "./kept-expiry.ts";
-import { endTask, expired } from "./task-end.ts";
+import { removeKeptTask } from "./kept-tasks.ts";
+import { announce, endTask, expired, notifyHolder, replaced } from "./task-end.ts";
 
 /**
  * Returns the key's waiting or delayed task, or 0. An expired one is removed first: it will never
@@ -37,6 +41,37 @@ export function keptTask(
 ): number {
   const number = keeperOf(tables, queue, key);
   return number !== 0 && maybeExpireKept(tables, moment, queue, number) ? 0 : number;
+}
+
+/**
+ * Removes the dead and kept tasks of a key that a push replaces, so that no revive can deliver an
+ * older value after it. Their pending `onDead` hooks still run.
+ *
+ * A dead task that was left for a later operation could be revived, so all go at once. A key whose
+ * pushes all replace has at most one.
+ */
+export function replaceEndedTasks(
+  tables: QueueTables,
+  moment: Moment,
+  queue: QueueState,
+  key: Buffer,
+): void {
+  if (supports(tables.context.level(), "replacedDeaths"))
+    for (let number; (number = tables.keys.dead(queue.number, key)) !== 0;)
+      replaceDeadTask(tables, moment, queue, number);
+  const kept = keeperOf(tables, queue, key);
+  if (kept !== 0) removeKeptTask(tables, moment, queue, kept);
+}
+
+/** Call after the death of a task with this key, since a push may have replaced it while it ran. */
+export function replaceLateDeath(
+  tables: QueueTables,
+  moment: Moment,
+  queue: QueueState,
+  key: Buffer,
+): void {
+  if (!supports(tables.context.level(), "replacedDeaths")) return;
+  if (queuedTask(tables, moment, queue, key) !== 0) replaceEndedTasks(tables, moment, queue, key);
 }
 
 /** Returns EXISTS if its key prevents the task from being revived in the queue, or moved into it. */
@@ -75,6 +110,24 @@ export function keyInRefusal(key: Buffer): string {
   const ends = `${key.toString("utf8", 0, half)}…${key.toString("utf8", key.length - half)}`;
   // The cut may have split a character.
   return ends.replaceAll("\ufffd", "");
+}
+
+/** A dead letter may be in any state in the queue that now holds it. */
+function replaceDeadTask(
+  tables: QueueTables,
+  moment: Moment,
+  queue: QueueState,
+  number: number,
+): void {
+  const { tasks, deliveries } = tables;
+  const holder = tables.queueOf(tasks.find(number));
+  if (holder !== queue) announce(tables, moment, queue, number, replaced);
+  if (deliveries.stateAt(deliveries.find(number)) === dead && !holder.wasDeleted) {
+    announce(tables, moment, holder, number, replaced);
+    return removeDeadTask(tables, holder, number);
+  }
+  notifyHolder(tables, "cancelled", number);
+  endTask(tables, moment, number, replaced);
 }
 
 function keeperOf({ keys, done }: QueueTables, { number }: QueueState, key: Buffer): number {

@@ -17,8 +17,7 @@ import { supports } from "../../rule-levels.ts";
 import { bundleNewest } from "./bundling.ts";
 import { extendId, holderOf, readDedup, takeId } from "./dedup-rules.ts";
 import { readInt64 } from "../rows/int64.ts";
-import { removeKeptTask } from "./kept-tasks.ts";
-import { keptTask, queuedTask } from "./key-rules.ts";
+import { keptTask, queuedTask, replaceEndedTasks } from "./key-rules.ts";
 import { type NameRange, queueFor, readName } from "./queue-admin.ts";
 import { priorityProblem } from "../rows/queue-rules.ts";
 import { recallTask } from "./recall.ts";
@@ -116,7 +115,7 @@ export function pushTask(
   );
   if (refused !== undefined) return refused;
   if (id !== undefined) takeId(tables, { number, timestamp }, queue, id, holder);
-  if (kept !== 0) removeKeptTask(tables, moment, queue, kept);
+  if (replaces && key !== undefined) replaceEndedTasks(tables, moment, queue, key);
   if (running !== 0) recallTask(tables, queue, running);
   const tasks = {
     queue,
