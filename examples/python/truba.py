@@ -49,6 +49,8 @@ class Task:
     number: int
     deliveries: int
     payload: bytes
+    # The same in all attempts. Pass it to services that must not act twice.
+    idempotency_key: str
     # Set when the lease is lost or the task is cancelled. A long handler should then raise.
     aborted: threading.Event = field(default_factory=threading.Event)
 
@@ -145,7 +147,8 @@ class Truba:
         held = {"queue": queue, "leases": [{"task": popped["task"], "lease": popped["lease"]}]}
         if stop.is_set():
             return self._settle("queue.nack", held | {"unstarted": True}, stop)
-        task = Task(popped["task"], popped["deliveries"], base64.b64decode(popped["payload"]))
+        payload = base64.b64decode(popped["payload"])
+        task = Task(popped["task"], popped["deliveries"], payload, popped["uid"])
         settled = threading.Event()
         renewal = (held, popped["leaseMs"] / 1000, task.aborted, settled)
         threading.Thread(target=self._renew, args=renewal, daemon=True).start()

@@ -43,7 +43,7 @@ export class LedgerCheck {
     const ledgerOf = ({ root }: { root: string }): Ledger => must(this.#plays.get(root)).ledger;
     return [
       db.queue(payments).work(options, (task) => {
-        const key = task.idempotencyKey ?? String(task.task);
+        const key = task.idempotencyKey;
         return ledgerOf(task.value).pay(task.value, { key, signal: task.signal }, sender);
       }),
       db

@@ -4,6 +4,8 @@ import type { Subscription, SubscriptionSink } from "../protocol/channel.ts";
 import type { HeldTask } from "../client/queues/held-task.ts";
 import { LeaseKeeper } from "../client/queues/lease-keeper.ts";
 import { reasonOf } from "../protocol/reason.ts";
+import { isSalted, uidOf } from "../protocol/task-uid.ts";
+import { slotOfAscii } from "../slots/slots.ts";
 import type { DeliveredTask } from "../protocol/verbs/requests.ts";
 import type { Courier } from "./dispatcher.ts";
 import { isFatalReply } from "./failed-reply.ts";
@@ -49,10 +51,12 @@ export class TaskCourier implements Courier<DeliveredTask> {
   async #settle(held: HeldTask, delivered: DeliveredTask): Promise<void> {
     const { queue } = this.#keeper;
     const { task, lease, deliveries: attempt, pushedAtMs, group, key, traceparent } = delivered;
-    const labels = { name: delivered.name, group, key, idempotencyKey: delivered.idempotencyKey };
+    const idempotencyKey = uidOf(slotOfAscii(queue), delivered);
+    const labels = { name: delivered.name, group, key, idempotencyKey };
     const data = { queue, task, attempt, lease, ...labels, payload: jsonBytes(delivered.payload) };
     // The lease is left out, so every attempt has the same id and the handler can deduplicate.
-    const identity = [queue, task, pushedAtMs];
+    // A task that an earlier version may have posted keeps the id that it had there.
+    const identity = isSalted(idempotencyKey) ? [queue, idempotencyKey] : [queue, task, pushedAtMs];
     const event = { type: "task.due", identity, atMs: pushedAtMs, data, traceparent } as const;
     try {
       const work = { key: String(task), attempt, isLast: held.isLast };

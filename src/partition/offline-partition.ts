@@ -104,6 +104,8 @@ export class OfflinePartition {
     const { moment } = this;
     assert(number > moment.number, "a restore must skip operation numbers");
     moment.number = number;
+    // Tasks that are pushed from the inbox get their salt from it.
+    moment.seed = this.#environment.random.u32();
     this.stack.detach(moment);
     this.#writers.restore("");
     this.#digest.noted = { number: 0, digest: 0 };
@@ -119,7 +121,7 @@ export class OfflinePartition {
         this.state.load(table.id, source, key, body - key, body, bodyBytes, false);
       }
     }
-    Object.assign(this.moment, parent.moment);
+    Object.assign(this.moment, parent.moment, { seed: this.#environment.random.u32() });
     this.stack.releasedOnce.restoreHorizon(parent.stack.releasedOnce.horizon);
     await runInSlices(this.stack.loaded(), this.#environment.clock);
     await this.state.touchAll(this.#environment.clock);

@@ -10,6 +10,8 @@ import { suite, test, type TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Webhook } from "standardwebhooks";
 import { must } from "../../src/base/assert.ts";
+import { maxLevel } from "../../src/base/feature-level.ts";
+import { sha256Hex } from "../../src/base/sha256.ts";
 import { limits } from "../../src/base/limits.ts";
 import { queue } from "../../src/client/definitions.ts";
 import { LocalChannel } from "../../src/node/local-channel.ts";
@@ -399,6 +401,7 @@ suite("handlers over HTTP: tasks", () => {
       task,
       attempt: 2,
       lease,
+      idempotencyKey: must((await mails.task(task))?.idempotencyKey),
       payload: { text: "hello" },
     });
     assert.equal(second.headers["webhook-id"], first.headers["webhook-id"]);
@@ -411,4 +414,18 @@ suite("handlers over HTTP: tasks", () => {
     await here.deliveries.stop(60_000);
     assert.deepEqual(await mails.count(), { waiting: 0, delayed: 0, leased: 0, dead: 0 });
   });
+
+  for (const level of [5, maxLevel])
+    test(`a task's webhook-id at feature level ${level} is ${level === 5 ? "that of version 0.8.0" : "as unique as its idempotency key"}`, async () => {
+      await using here = await deliveryWorld({ maxLevel: level });
+      const mails = here.db.queue("mails");
+      await mails.create();
+      const { task } = await mails.push("hello");
+      const { headers, response } = await here.next();
+      const { pushedAtMs, idempotencyKey } = must(await mails.task(task));
+      const identity = level === 5 ? [task, pushedAtMs] : [idempotencyKey];
+      const digest = sha256Hex(JSON.stringify(["task.due", "mails", ...identity]));
+      assert.equal(headers["webhook-id"], `msg_${digest.slice(0, 32)}`);
+      response.end();
+    });
 });

@@ -7,6 +7,7 @@ import { bytes as asBytes } from "../../src/client/definitions.ts";
 import { must } from "../../src/base/assert.ts";
 import { silentLogger } from "../../src/base/logger.ts";
 import { SystemClock } from "../../src/base/time/system-clock.ts";
+import { present } from "../../src/base/present.ts";
 import { SystemRandom } from "../../src/base/system-random.ts";
 import { NodeDeliveries } from "../../src/cli/node-deliveries.ts";
 import { Truba } from "../../src/client/truba.ts";
@@ -27,6 +28,7 @@ export interface Received {
 }
 
 interface WorldOptions extends GatewayChoice {
+  readonly maxLevel?: number;
   /** Settings of the kind `job`, in addition to its number and handler. */
   readonly kind?: Readonly<Record<string, string | number>>;
   /** Handler settings of the queue `mails`. */
@@ -36,7 +38,14 @@ interface WorldOptions extends GatewayChoice {
 }
 
 /** The kind `job` and the queue `mails` have the same handler. */
-export async function deliveryWorld({ kind, queue, files = {}, tls, gateway }: WorldOptions = {}) {
+export async function deliveryWorld({
+  kind,
+  queue,
+  files = {},
+  tls,
+  gateway,
+  maxLevel,
+}: WorldOptions = {}) {
   const inbox: Received[] = [];
   const receive = (request: http.IncomingMessage, response: http.ServerResponse): void =>
     void text(request).then(
@@ -69,7 +78,13 @@ export async function deliveryWorld({ kind, queue, files = {}, tls, gateway }: W
   const logger = { ...silentLogger, warn: (_: object, line: string) => void warnings.push(line) };
   const world = { clock: new SystemClock(), random: new SystemRandom(), logger };
   const kinds = sections.sessions;
-  const setup = { partitions: undefined, kinds, log: engineLog(), gateway };
+  const setup = {
+    partitions: undefined,
+    kinds,
+    log: engineLog(),
+    gateway,
+    ...present({ maxLevel }),
+  };
   const tested = await TestedNode.open({ ...world, ...setup });
   const { node } = tested;
   const deliveries = new NodeDeliveries(node, world, sections.handlers);

@@ -12,6 +12,8 @@
  *     < >[…]              a push message
  *     < (closed)          the server has closed the connection
  *
+ * The random salt in a task's idempotency key is shown as xxxxxxxx.
+ *
  * TRUBA_REWRITE_TRANSCRIPTS=1 records the actual replies; review the diff afterwards.
  */
 import { must } from "../../src/base/assert.ts";
@@ -40,7 +42,8 @@ export async function playTranscript(
   let show = answerLines;
   let pending = { name: "", bytes: "" };
   const tell = (name: string, wire: Wire): void => {
-    lines.push(...show(wire.take()).map((line) => `${name}< ${line}`));
+    const text = withoutSalts(wire.take());
+    lines.push(...show(text).map((line) => `${name}< ${line}`));
   };
   const finish = async (): Promise<void> => {
     const { name, bytes } = pending;
@@ -84,6 +87,10 @@ export async function playTranscript(
   }
   await finish();
   return lines.join("\n");
+}
+
+export function withoutSalts(replies: string): string {
+  return replies.replaceAll(/\b[\da-f]{8}(?=-\d{13}-\d)/g, "xxxxxxxx");
 }
 
 function requestBytes(text: string, mode: Mode): string {

@@ -226,7 +226,6 @@ const minorFields = new Set([
   "keepDead",
   "keepDeadForMs",
   "keepDeadCount",
-  "idempotencyKey",
   "last",
   "alone",
   "losses",
@@ -250,6 +249,8 @@ function listText(
   // The lease's end time makes its duration redundant.
   const all = new Set(rows.flatMap((row) => [...row.keys()]));
   if (all.has("leaseEndsAtMs")) all.delete("leaseMs");
+  // It would widen every row of tasks. `queue task` shows it.
+  for (const name of ["uid", "idempotencyKey"]) all.delete(name);
   const cell = (row: ReplyFields, name: string): string => {
     const value = row.get(name) ?? null;
     if (screen.isCompact !== true || !longFields.has(name)) return fieldText(name, value, screen);

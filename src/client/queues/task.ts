@@ -4,6 +4,8 @@ import { limits } from "../../base/limits.ts";
 import { present } from "../../base/present.ts";
 import { shown } from "../../base/shown-value.ts";
 import { guardMethods } from "../../base/surplus-arguments.ts";
+import { uidOf } from "../../protocol/task-uid.ts";
+import { slotOfAscii } from "../../slots/slots.ts";
 import type { Int64 } from "../../protocol/verbs/requests.ts";
 import type { HandlerContext } from "../attempt.ts";
 import { type Duration, optionalDelayMs, optionalMs } from "../duration.ts";
@@ -213,11 +215,12 @@ export class Task<Out, ResultInput = unknown> implements AsyncDisposable {
   }
 
   /**
-   * For a task of `ctx.task`: the key to pass to other services, like the `key` of a step. It is the
-   * same in every delivery, and after a retry of the run.
+   * The key by which another service recognizes a repeat of this task, as ASCII text. It is the same
+   * in every attempt and after a `revive`, and no other task has it, even in another database. A
+   * task of `ctx.task` shares it with its repeats after a retry of the run.
    */
-  get idempotencyKey(): string | undefined {
-    return this.#held.idempotencyKey;
+  get idempotencyKey(): string {
+    return uidOf(slotOfAscii(this.#keeper.queue), this.#held);
   }
 
   /** The W3C trace context of its push. */
@@ -339,11 +342,10 @@ export function nackFields(
   let delayMs = optionalDelayMs(delay, "delay");
   if (dead !== true && uncounted !== true)
     delayMs ??= held.workerBackoff?.delayMs(held.deliveries, undefined, held.backoff);
-  const isOfRun = held.idempotencyKey !== undefined;
   return present({
     delayMs,
     ...(reason === undefined ? undefined : caller.failureOf(reason)),
-    traits: isOfRun ? traitsOf(reason) : undefined,
+    traits: held.isOfRun ? traitsOf(reason) : undefined,
     dead,
     uncounted,
   });

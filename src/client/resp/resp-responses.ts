@@ -5,6 +5,7 @@
 import { type ErrorCode, errorTable, TrubaError } from "../../base/errors.ts";
 import { isBytes } from "../../base/realm.ts";
 import { deliveredProfileNames } from "../../protocol/push-rules.ts";
+import { uidBeside } from "../../protocol/task-uid.ts";
 import { documentJsonFields, documentListFields } from "../../protocol/verbs/document-fields.ts";
 import { RespError, type RespReply } from "../../protocol/resp/resp-reply.ts";
 import { responseNames } from "../../protocol/verbs/verbs.ts";
@@ -57,6 +58,8 @@ function compactTaskIn(
     payload,
     leaseMs,
   };
+  if (typeof previous["uid"] === "string")
+    delivered["uid"] = uidBeside(previous["uid"], pushedAtMs as number, task as number);
   if (more === undefined) return delivered;
   if (!(more instanceof Map)) throw badAnswer("a map", more);
   for (const [key, value] of more) {

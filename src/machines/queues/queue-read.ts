@@ -195,7 +195,7 @@ export class QueueReader {
     const tasks: ReturnType<typeof deathView>[] = [];
     let bytes = 0;
     for (const number of deaths.ready(queue?.number ?? 0, request.count ?? 1)) {
-      const task = deathView(this.#tables, number);
+      const task = deathView(this.#tables, must(queue), number);
       bytes += valueBytes(task) + notes.bytesOf(number);
       if (tasks.length > 0 && bytes > limits.takeMaxBytes) break;
       tasks.push(task);

@@ -15,7 +15,7 @@ export function queueRowSlots(tables: QueueTables): TableSlots[] {
     return rows === undefined ? "none" : ofQueue(rows.queueOf(rows.find(number)));
   };
   return [
-    // Every new partition inherits the last queue number, as it does the operation number.
+    // Every new partition inherits the salts and the last queue number, like the operation number.
     {
       table: queues.table,
       slotOf: (address) => (queues.isQueue(address) ? ofQueue(queues.numberOf(address)) : "all"),

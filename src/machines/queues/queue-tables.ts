@@ -9,6 +9,8 @@
 import { assert, must } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
 import type { Steps } from "../../base/time/steps.ts";
+import { taskUid } from "../../protocol/task-uid.ts";
+import { slotOfAscii } from "../../slots/slots.ts";
 import { CountedMap, type HeapMeter } from "../../state/heap-meter.ts";
 import type { State } from "../../state/state.ts";
 import { Breakers } from "../failures/breakers.ts";
@@ -35,6 +37,7 @@ import { QueueRows } from "./rows/queue-row.ts";
 import { defaultRules, haveSameGroupRule } from "./rows/queue-rules.ts";
 import { RateRows } from "./rows/rate-rows.ts";
 import { ReplyRows } from "./rows/reply-rows.ts";
+import { TaskSalts } from "./rows/task-salts.ts";
 import { TurnRows } from "./rows/turn-rows.ts";
 import { SerialGroups } from "./serial-groups.ts";
 import { type TaskGroups, absent } from "./task-groups.ts";
@@ -57,6 +60,7 @@ export interface QueueTotals {
 export class QueueTables {
   readonly context: MachineContext;
   readonly queues: QueueRows;
+  readonly salts: TaskSalts;
   readonly tasks: TaskRows;
   readonly bundles: BundleRows;
   readonly deliveries: DeliveryRows;
@@ -121,6 +125,7 @@ export class QueueTables {
     this.context = context;
     this.meter = new QueueMeter(moment, state.heap, new ActivityRing(moment, context));
     this.queues = new QueueRows(state);
+    this.salts = new TaskSalts(this.queues.table);
     this.tasks = new TaskRows(state);
     this.bundles = new BundleRows(state);
     this.deliveries = new DeliveryRows(state);
@@ -239,6 +244,13 @@ export class QueueTables {
   overridesOf(number: number): Buffer | undefined {
     const task = this.#profilesCount === 0 ? 0 : this.tasks.find(number);
     return task === 0 ? undefined : this.tasks.overridesOf(task);
+  }
+
+  /** The task of a workflow run has the key of its call, also after the run has got its reply. */
+  idempotencyKeyOf(queue: QueueState, number: number, pushedAtMs: number): string {
+    if (this.replies.has(number)) return this.replies.idempotencyKeyOf(number);
+    const origin = this.salts.originOf(number) ?? slotOfAscii(queue.name);
+    return this.notes.runKeyOf(number) ?? taskUid(origin, pushedAtMs, number);
   }
 
   /** How many more tasks the queue may deliver now, given its settings and the pressure. */
@@ -384,7 +396,8 @@ export class QueueTables {
   }
 
   #queueChanged(before: number, after: number): void {
-    if (!this.queues.isQueue(after === 0 ? before : after)) return;
+    if (!this.queues.isQueue(after === 0 ? before : after))
+      return this.salts.changed(before, after);
     this.#deadLetterQueues = undefined;
     if (after !== 0) {
       const row = this.queues.read(after);

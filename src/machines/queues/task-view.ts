@@ -23,7 +23,7 @@ export function taskView(
   const { tasks, deliveries, keys } = tables;
   const task = tables.taskOf(queue, number);
   const bundled = task === 0 ? queue.bundledTask(number) : undefined;
-  if (bundled !== undefined) return bundledView(tables, bundled, previewBytes);
+  if (bundled !== undefined) return bundledView(tables, queue, bundled, previewBytes);
   if (task === 0) return doneView(tables, queue, number, previewBytes);
   const delivery = deliveries.find(number);
   // Viewed from its original queue, a dead letter is dead, with its former priority and count.
@@ -45,6 +45,7 @@ export function taskView(
     ...(deliveries.isBlocked(delivery) && {
       waitsFor: keys.leased(queue.number, must(tasks.keyOf(task))),
     }),
+    idempotencyKey: tables.idempotencyKeyOf(queue, number, tasks.pushedAtMs(task)),
   };
 }
 
@@ -75,6 +76,7 @@ export function statusView(
 /** A dead task, or the copy of a dead letter, for its `onDead` hook. */
 export function deathView(
   tables: QueueTables,
+  queue: QueueState,
   number: number,
 ): ResponseOf<"queue.deaths">["tasks"][number] {
   const { deliveries, notes } = tables;
@@ -97,6 +99,8 @@ export function deathView(
     endedAtMs: death.diedAtMs,
     lease: nextHookLease(death),
     hookLosses: Math.max(0, death.hookStarts - death.hookFailures),
+    idempotencyKey:
+      notes.runKeyOf(number) ?? tables.idempotencyKeyOf(queue, task, rows.pushedAtMs(row)),
   };
 }
 
@@ -130,6 +134,7 @@ export function eventView(
 
 function bundledView(
   tables: QueueTables,
+  queue: QueueState,
   { number, priority, pushedAtMs, expiresAtMs, traceparent, profile, payload }: BundledTask,
   previewBytes: number | undefined,
 ): PeekedTask {
@@ -145,6 +150,7 @@ function bundledView(
     ...present({ traceparent }),
     ...(profile && profileOf(profile)),
     ...keepFieldsOf(profile),
+    idempotencyKey: tables.idempotencyKeyOf(queue, number, pushedAtMs),
   };
 }
 
@@ -173,6 +179,7 @@ function doneView(
     ...noteFields(notes.of(number), previewBytes),
     endedAtMs: end.atMs,
     ...resultFields(tables, end, previewBytes),
+    idempotencyKey: tables.idempotencyKeyOf(queue, number, rows.pushedAtMs(task)),
   };
 }
 

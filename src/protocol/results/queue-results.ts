@@ -225,6 +225,8 @@ interface TaskFields extends KeepRuleFields {
   readonly waitsFor?: number;
   /** When it ended, in ms since 1970. */
   readonly endedAtMs?: number;
+  /** The `task.idempotencyKey` of its deliveries. */
+  readonly idempotencyKey?: string;
 }
 
 interface PreviewFields {

@@ -264,6 +264,10 @@ const notes = {
   losses: count("number of workers or leases that the task has lost; absent if none").optional(),
   awaitsOnDead: flag("true while a dead task waits for a worker's onDead hook").optional(),
 };
+// Optional, because nodes before version 0.9 do not send it.
+const idempotencyKey = text(
+  "the task's idempotency key, by which another service recognizes a repeat: the same in all attempts, and different for every other task",
+).optional();
 const dueAtMs = moment("when the task's delay or lease ends, or 0 if it has neither");
 const expiresAtMs = moment("when the task expires, or 0 if it never does");
 
@@ -284,9 +288,7 @@ export const deliveredTask = object({
   // Optional, because nodes before version 0.4 do not send it.
   leaseMs: leaseMs.with({ help: "initial duration of the lease" }).optional(),
   ...labels,
-  idempotencyKey: text(
-    "for the task of a workflow run: the key by which another service recognizes a repeat",
-  ).optional(),
+  idempotencyKey: text("equal to uid, but only while a workflow run waits for the task").optional(),
   expiresAtMs: moment("when it expires, if ever; work on it should not begin later").optional(),
   last: flag("true if a failure of this delivery makes the task dead").optional(),
   alone: flag(
@@ -300,6 +302,7 @@ export const deliveredTask = object({
     "true if the task must not start twice; count its delivery if you interrupt it",
   ).optional(),
   awaitsBegin: flag("true if you must send an extend with begin before starting it").optional(),
+  uid: idempotencyKey,
 });
 
 const listed = {
@@ -319,6 +322,7 @@ const listed = {
   result: result.optional(),
   ...wholeSizes,
   damaged,
+  idempotencyKey,
 };
 export const peekedTask = object({
   ...listed,
@@ -360,6 +364,7 @@ export const taskStatus = {
   waitsFor,
   endedAtMs,
   ...endDetails,
+  idempotencyKey,
 };
 
 export const queueEvent = object({

@@ -6,6 +6,7 @@ import { asBuffer } from "../../base/bytes.ts";
 import { isBytes } from "../../base/realm.ts";
 import { deliveredProfileNames } from "../../protocol/push-rules.ts";
 import { documentJsonFields, documentListFields } from "../../protocol/verbs/document-fields.ts";
+import { uidBeside } from "../../protocol/task-uid.ts";
 import type { DeliveredTask } from "../../protocol/verbs/requests.ts";
 import type { RespWriter } from "../../protocol/resp/resp-writer.ts";
 
@@ -83,10 +84,14 @@ export function writeCompactTasks(tasks: readonly DeliveredTask[], reply: RespWr
 }
 
 function otherFields(
-  task: Readonly<Record<string, unknown>>,
+  task: DeliveredTask & Readonly<Record<string, unknown>>,
   previous: DeliveredTask | undefined,
 ): Record<string, unknown> | undefined {
   const names = Object.keys(task);
+  const earlier = previous?.uid;
+  const follows =
+    earlier !== undefined && task.uid === uidBeside(earlier, task.pushedAtMs, task.task);
+  if (follows && names.at(-1) === "uid") names.pop();
   if (names.length <= compactFields.size) return undefined;
   const isAlike =
     task["name"] !== undefined &&

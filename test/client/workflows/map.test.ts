@@ -68,7 +68,7 @@ test("nested maps with long keys give each step, task and child a key of its own
   await using w = await workshop();
   const echo = queue("echo", { schema: json(), result: json<string>() });
   await w.db.queue(echo).create();
-  w.db.queue(echo).work((task) => must(task.idempotencyKey));
+  w.db.queue(echo).work((task) => task.idempotencyKey);
   w.db.workflows("child").work(async ({ id }) => id);
   const urls = ["a", "b"].map((end) => `https://example.com/${"ü".repeat(200)}${end}`);
   const name = "n".repeat(100);

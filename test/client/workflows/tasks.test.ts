@@ -93,8 +93,29 @@ suite("the tasks of a run", () => {
     const first = await w.pop();
     await first.nack({ delay: 0 });
     const keys = (await w.tasks.popMany(4)).map((task) => task.idempotencyKey);
-    assert.deepEqual([new Set(keys).size, keys[0], keys[3]], [4, first.idempotencyKey, undefined]);
+    assert.deepEqual([new Set(keys).size, keys[0]], [4, first.idempotencyKey]);
   });
+
+  for (const deadLetter of [null, "{m}calls.dead"])
+    test(`a task keeps its idempotency key after its death, with deadLetter ${deadLetter}`, async () => {
+      await using w = await withQueue();
+      await w.tasks.alter({ deadLetter, onDead: true });
+      await w.deploy((ctx) => ctx.task("ask", calls, "q"));
+      await w.start();
+      const first = await w.pop();
+      await first.nack({ dead: true });
+      assert.equal((await w.after()).state, "failed");
+      const reported = Promise.withResolvers<string | undefined>();
+      const worker = w.tasks.work(
+        { onDead: (dead) => reported.resolve(dead.idempotencyKey) },
+        () => "",
+      );
+      await w.after();
+      assert.equal(await reported.promise, first.idempotencyKey);
+      await worker.stop();
+      await w.tasks.revive();
+      assert.equal((await w.pop()).idempotencyKey, first.idempotencyKey);
+    });
 
   test("a moved task still replies, and a cancel finds it in its new queue", async () => {
     await using w = await withQueue();

@@ -1,4 +1,5 @@
 /** The state of the queue model: plain objects in lists. */
+import { slotOfName } from "../../../src/slots/slots.ts";
 import type { ErrorCode } from "../../../src/base/errors.ts";
 import type { Outcome } from "../../../src/machines/outcome.ts";
 import type { Owner } from "../../../src/machines/owner.ts";
@@ -17,6 +18,8 @@ export interface ModelQueue {
 export type ModelRule = Readonly<Record<"forMs" | "count", number | undefined>> | false | undefined;
 
 export interface ModelTask {
+  /** Whether it was pushed after the upgrade. */
+  readonly isSalted: boolean;
   readonly number: number;
   queue: number;
   priority: bigint;
@@ -134,4 +137,12 @@ export function changed(yes: boolean): Outcome {
 
 export function error(code: ErrorCode): Outcome {
   return { kind: "error", code, text: "" };
+}
+
+/** Every batch of a test's replica has the seed 0. */
+export function idempotencyKeyOf(
+  { isSalted, pushedAtMs, number }: ModelTask,
+  queue: string,
+): string {
+  return `${isSalted ? "00000000" : slotOfName(queue)}-${pushedAtMs}-${number}`;
 }

@@ -26,6 +26,7 @@ import {
   type ModelTask,
   changed,
   error,
+  idempotencyKeyOf,
   isFree,
   limitsDeadLetters,
   short,
@@ -334,6 +335,7 @@ export class QueueModel {
       queue: queue.number,
       priority,
       pushedAtMs: this.timestamp,
+      isSalted: this.isUpgraded,
       expiresAtMs: request.expiryMs === undefined ? 0 : this.timestamp + request.expiryMs,
       payload: Buffer.from(request.payload).toString("latin1"),
       key: request.key,
@@ -406,6 +408,7 @@ export class QueueModel {
         ...(this.isUpgraded && task.expiresAtMs > 0 && { expiresAtMs: task.expiresAtMs }),
         ...(this.isUpgraded && warnings),
         ...(task.isProvisional && { provisional: true }),
+        uid: idempotencyKeyOf(task, request.queue),
       };
     });
     return { kind: "tasks", tasks };

@@ -15,7 +15,7 @@ import type { SortedFileRow } from "../../state/table-world.ts";
 import { Callers, keys } from "./queue-callers.ts";
 import { QueueModel } from "./queue-model.ts";
 import { ownLimitOf } from "./queue-model-attempts.ts";
-import { short } from "./queue-model-content.ts";
+import { idempotencyKeyOf, short } from "./queue-model-content.ts";
 import { dayMs, hookLease, mayStartHook } from "./queue-model-deaths.ts";
 import { keepFieldsOf } from "./queue-model-keeping.ts";
 import { WorkerCallers } from "./worker-callers.ts";
@@ -81,6 +81,7 @@ function compareReads(replica: QueueReplica, model: QueueModel): void {
             losses: task.losses || undefined,
             ...deathFields(task.number),
             waitsFor: task.waitsFor,
+            idempotencyKey: idempotencyKeyOf(task, queue),
           })),
         ),
         `${state} in ${queue}`,

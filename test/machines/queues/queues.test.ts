@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";
 import { limits } from "../../../src/base/limits.ts";
+import { slotOfName } from "../../../src/slots/slots.ts";
 import { changed, codeOf, counted, newWorld, settled, start } from "./queue-world.ts";
 
 const owner = { node: 1, incarnation: 7, connection: 3 };
@@ -22,6 +23,7 @@ suite("push, pop, ack", () => {
       leaseMs: limits.leaseDefaultMs,
       leaseEndsAtMs: start + 10 + limits.leaseDefaultMs,
       payload: Buffer.from("hello"),
+      uid: `${slotOfName("jobs")}-${start}-${number}`,
     });
     assert.deepEqual(world.counts("jobs"), [0, 0, 1, 0]);
     world.ack("jobs", must(task));

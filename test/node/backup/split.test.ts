@@ -29,7 +29,8 @@ const copiedTables = [2, 9, 10, 11, 12, 31, 36, 43, 52, 54, 58];
  */
 const emptyTables = [2, 30, 32, 39, 45, 50, 55, 56, 59];
 const traceparent = `00-${"1".repeat(32)}-${"2".repeat(16)}-01`;
-const queueCounter = "3 00 ";
+/** The counter of queues, and the salts. */
+const sharedQueueRows = /^3 (00|0000) /;
 
 /** Data of every kind under random names, and the requests that wrote it. */
 class Sample {
@@ -252,7 +253,7 @@ const set = (key: string) =>
   ({ verb: "record.set", request: { key, value: Buffer.of(1) } }) as const;
 const tableOf = (row: string): number => Number.parseInt(row, 10);
 const isCopied = (row: string): boolean =>
-  copiedTables.includes(tableOf(row)) || row.startsWith(queueCounter);
+  copiedTables.includes(tableOf(row)) || sharedQueueRows.test(row);
 
 suite("a restore into more partitions", () => {
   test("every table declares how its rows map to slots", () => {

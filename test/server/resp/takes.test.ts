@@ -8,6 +8,7 @@ import { kindDefaults } from "../../../src/machines/sessions/kinds.ts";
 import { keyOf } from "../../support/numbered.ts";
 import { notThroughGateway } from "../../support/tested-node.ts";
 import { TestServer, type Wire, request } from "../test-server.ts";
+import { withoutSalts } from "../transcript.ts";
 import { byRound } from "../../support/round.ts";
 
 const kinds = [{ ...kindDefaults, name: "payment", number: 1, spreadMs: 0 }];
@@ -140,7 +141,7 @@ async function comparePipeline(seed: number, how: { tag: string; waits: boolean 
     at = end;
   }
   await server.clock.settle();
-  assert.equal(piped.take(), answers.join(""), `seed ${seed}`);
+  assert.equal(withoutSalts(piped.take()), withoutSalts(answers.join("")), `seed ${seed}`);
 }
 
 suite("takes in a pipeline", () => {

@@ -2,6 +2,7 @@
 import { isUtf8 } from "node:buffer";
 import { errorText, hasCode } from "../../../base/errors.ts";
 import { limits } from "../../../base/limits.ts";
+import { without } from "../../../base/present.ts";
 import { isBytes } from "../../../base/realm.ts";
 import type { QueueStats } from "../../../protocol/results/queue-results.ts";
 import type { PeekedTask, RequestOf } from "../../../protocol/verbs/requests.ts";
@@ -62,7 +63,15 @@ async function* queueLines(source: Source): Lines {
       const inDeadLetter = isLetter(stats, task) || undefined;
       if (inDeadLetter === undefined && letters.has(taskId(queue, task))) continue;
       const [payload, result] = [task.payload, task.result].map(maybeShown);
-      yield { type: "task", queue, ...task, inDeadLetter, payload, result };
+      // An imported task gets a new idempotency key.
+      yield {
+        type: "task",
+        queue,
+        ...without(task, "idempotencyKey"),
+        inDeadLetter,
+        payload,
+        result,
+      };
     }
   }
 }

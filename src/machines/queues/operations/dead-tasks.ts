@@ -70,8 +70,9 @@ export function keepCopy(tables: QueueTables, moment: Moment, task: number, deat
   const { tasks, deliveries, notes, deaths } = tables;
   const row = tasks.read(task);
   const number = ++moment.number;
-  const failure = notes.of(row.number)?.failures?.at(-1);
-  if (failure !== undefined) notes.setFailures(number, [failure]);
+  const { failures, runKey } = notes.of(row.number) ?? {};
+  if (failures?.length) notes.setFailures(number, failures.slice(-1));
+  if (runKey !== undefined) notes.set(number, { runKey });
   deliveries.putDead(number, { ...death, copyOf: row.number });
   deaths.copies.put({ ...row, number }, tasks.payload(task));
 }

@@ -134,7 +134,7 @@ export function pushTask(
   if (queued !== 0) endTask(tables, moment, queued, replaced);
   if (holder !== undefined && holder.task !== queued)
     endTask(tables, moment, holder.task, replaced);
-  countAdded(tables, queue, count);
+  recordAdded(tables, moment, queue, number, count);
   return { kind: "pushed", task: number, duplicate: false };
 }
 
@@ -170,7 +170,7 @@ export function pushBatch(
   }
   if (count > 0) {
     moment.number += count - 1;
-    countAdded(tables, queue, count);
+    recordAdded(tables, moment, queue, number, count);
   }
   return { kind: "batch", task: number, count, maxPayloadBytes, full };
 }
@@ -226,7 +226,15 @@ function addTask(tables: QueueTables, tasks: NewTasks, task: number, payload: Bu
   if (isReference(stored) && tasks.isForRun !== true) bundleNewest(tables, queue, row);
 }
 
-function countAdded(tables: QueueTables, queue: QueueState, count: number): void {
+function recordAdded(
+  tables: QueueTables,
+  { seed }: Moment,
+  queue: QueueState,
+  firstTask: number,
+  count: number,
+): void {
+  if (!tables.salts.isOpen && supports(tables.context.level(), "taskUids"))
+    tables.salts.open({ firstTask, salt: seed });
   tables.context.work.tasks.added += count;
   tables.meter.count(queue, counters.added, count);
 }

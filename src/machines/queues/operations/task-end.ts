@@ -135,6 +135,9 @@ function replyToRun(
   { type: state, detail, reply = {} }: TaskEventDetails,
 ): void {
   const { replies, notes } = tables;
+  const mayStay = state === "dead" || (state === "done" && queue.rules.keepValues);
+  if (mayStay && supports(tables.context.level(), "taskUids"))
+    notes.set(number, { runKey: replies.idempotencyKeyOf(number) });
   if (state === "done") return replies.end(number, { state }, detail);
   const facts =
     supports(tables.context.level(), "taskStops") && failureFacts(tables, number, reply);

@@ -43,7 +43,7 @@ export class QueueRows {
     this.table = state.addTable(tableId);
   }
 
-  /** Whether the row describes a queue, as opposed to the counter of queue numbers. */
+  /** Whether the row describes a queue, as opposed to their counter or `task-salts.ts`. */
   isQueue(address: number): boolean {
     return this.table.slab.buffer(address)[this.table.keyStart(address)] !== 0;
   }

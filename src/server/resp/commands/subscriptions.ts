@@ -242,7 +242,7 @@ export const subscriptionCommands: readonly Command[] = [
         name: "compact",
         type: "flag",
         word: "COMPACT",
-        help: "push each task as an array: task, lease, priority, deliveries, pushedAtMs, leaseEndsAtMs, payload, leaseMs, and a map of further fields if it has any. There, alike stands for the name, metadata, maxDeliveries and back-off of the previous task in the push",
+        help: "push each task as an array: task, lease, priority, deliveries, pushedAtMs, leaseEndsAtMs, payload, leaseMs, and a map of further fields if it has any. There, alike stands for the name, metadata, maxDeliveries and back-off of the previous task in the push. A uid is omitted if it equals the previous one up to the first hyphen, followed by -pushedAtMs-task",
       },
       isolatesField,
       { name: "detached", type: "flag", word: "DETACHED", help: detachedHelp },

@@ -151,7 +151,7 @@ test("a dead task fails the run, and is pushed again with its key; a declined on
   queue.work({ onError() {} }, (task) => {
     const { deliveries, idempotencyKey } = task;
     if (task.text() === "charge")
-      return void w.request({ key: idempotencyKey ?? "", attempt: deliveries });
+      return void w.request({ key: idempotencyKey, attempt: deliveries });
     throw deliveries === 1 ? new Error("503") : new FatalError("declined");
   });
   await w.deploy(async (ctx) => {

@@ -368,7 +368,7 @@ suite("a plain retry", () => {
         .queue("q")
         .work(
           { onError() {} },
-          (task) => void w.bank.transfer(Number(task.text()), task.idempotencyKey ?? ""),
+          (task) => void w.bank.transfer(Number(task.text()), task.idempotencyKey),
         );
       await w.deploy((ctx, input) =>
         typeof input === "number"
