@@ -133,6 +133,8 @@ const ruleLevels = {
   lateResults: 6,
   /** An orderly stop does not repeat work that has only one attempt. */
   singleAttempts: 6,
+  /** A partition has a salt for the idempotency keys of its tasks, and a run's task keeps its key. */
+  taskUids: 6,
 } as const;
 
 export type Rule = keyof typeof ruleLevels;

@@ -5,6 +5,7 @@
 import { assert } from "../../base/assert.ts";
 import { TrubaError } from "../../base/errors.ts";
 import type { Abortable } from "../attempt.ts";
+import type { Backoff } from "../backoff.ts";
 import { isFinalStop } from "../unknown-outcome.ts";
 import type { Placed } from "../../base/placed-set.ts";
 import type { DeliveredTask, Int64, Lease } from "../../protocol/verbs/requests.ts";
@@ -75,8 +76,10 @@ export class HeldTask implements Placed {
   readonly metadata: string | undefined;
   readonly maxDeliveries: number | undefined;
   readonly backoff: BackoffRange | undefined;
-  /** Set if a workflow run waits for the task. */
-  readonly idempotencyKey: string | undefined;
+  /** Whether a workflow run waits for the task. */
+  readonly isOfRun: boolean;
+  /** See `protocol/task-uid.ts`. */
+  readonly uid: string | undefined;
   readonly traceparent: string | undefined;
   /** The original duration of the lease. */
   readonly leaseMs: number;
@@ -98,6 +101,8 @@ export class HeldTask implements Placed {
   subscription: { finished(): void; holdAgain(): SendReclaim | undefined } | undefined;
   /** Set once a worker handles it. The application then gets the signal of that attempt. */
   attempt: Abortable | undefined;
+  /** Of that worker. Without one, the node chooses the delay of a `nack`. */
+  workerBackoff: Backoff | undefined;
   /** Reports the refusal that began a wait for space. Default: it is logged. */
   onFull: ((error: unknown) => void) | undefined;
   #fate: TaskFate = "held";
@@ -135,7 +140,8 @@ export class HeldTask implements Placed {
     this.metadata = delivered.metadata;
     this.maxDeliveries = delivered.maxDeliveries;
     this.backoff = backoffOfPush(delivered);
-    this.idempotencyKey = delivered.idempotencyKey;
+    this.isOfRun = delivered.idempotencyKey !== undefined;
+    this.uid = delivered.uid ?? delivered.idempotencyKey;
     this.traceparent = delivered.traceparent;
     this.#leaseEndsAtMs = delivered.leaseEndsAtMs;
     this.leaseMs = leaseMs;

@@ -204,7 +204,7 @@ export class LeaseKeeper {
       if (held.fate !== "held") continue;
       if (held.unstored !== undefined) this.#drop(held, deadBy(held.unstored.error));
       else if (held.use === "abandoned" || (held.holder === undefined && hasConnection))
-        this.#drop(held, { reason: unsettledTask });
+        this.#drop(held, { reason: unsettledTask, delayMs: 0 });
     }
   }
 

@@ -333,6 +333,7 @@ export class Worker<Out> extends HandlerPool<Task<unknown>> {
     const round = held.isSuspect ? undefined : this.isolation.beginWork();
     const attempt = this.#batches ? this.waitingAttempt(held) : this.attempt([held]);
     held.attempt = attempt;
+    held.workerBackoff = this.backoff;
     // The tasks of a batch begin with their call.
     const begins = held.awaitsBegin && this.#batches === undefined;
     if (begins) await keeper.confirmStart(held);
@@ -366,7 +367,7 @@ export class Worker<Out> extends HandlerPool<Task<unknown>> {
       let result: Uint8Array | undefined;
       if (returned !== undefined && !task.settled) {
         if (results !== undefined) result = await Task.encodeResult(task, returned);
-        else if (held.idempotencyKey !== undefined) result = resultForRun(returned);
+        else if (held.isOfRun) result = resultForRun(returned);
       }
       // The lease was lost, so the task will be delivered again, unless it was cancelled.
       if (held.lostBy !== undefined)

@@ -164,7 +164,7 @@ export class QueueMachine implements TimedMachine, Holder {
     return found !== undefined && maxDeliveriesOf(this.#tables, found, task) === 1;
   }
 
-  /** Whether the task would be delayed by the nack, or by its own back-off. */
+  /** Whether the task would be delayed by the nack, or by a back-off. */
   isDelayedBy(nack: Nack, task: number): boolean {
     return withBackoff(this.#tables, this.#moment, task, nack).delayMs > 0;
   }
@@ -411,9 +411,10 @@ export class QueueMachine implements TimedMachine, Holder {
     );
   }
 
-  /** Ends every lease, detached ones too, without counting its delivery. */
+  /** For a restore. Ends every lease, detached ones too, without counting its delivery. */
   releaseAll(moment: Moment): void {
-    const { leases } = this.#tables;
+    const { leases, salts } = this.#tables;
+    salts.close();
     while (leases.size > 0) giveBack(this.#tables, moment, leases.first(1), notHandled);
   }
 

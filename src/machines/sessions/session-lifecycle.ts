@@ -1,9 +1,11 @@
 /** The state transitions of a session. `sessions.ts` decodes operations and checks the epoch. */
 import { limits } from "../../base/limits.ts";
+import { backoffDelayMs, defaultBackoff } from "../../base/time/backoff-range.ts";
 import { historyCapacity } from "../../protocol/history-limits.ts";
 import { workerStopped } from "../../protocol/reason.ts";
 import type { DeliveredSession, RequestOf } from "../../protocol/verbs/requests.ts";
 import type { Value } from "../../values/reference.ts";
+import { jitterOf } from "../jitter.ts";
 import { doubledLeaseMs } from "../lease-length.ts";
 import type { Moment } from "../machine.ts";
 import type { ErrorOutcome, SessionOutcome, SessionStatus } from "../outcome.ts";
@@ -45,6 +47,9 @@ export interface SessionOpening {
   readonly lane?: number;
   readonly isFavoured?: boolean;
 }
+
+/** The `afterMs` of a retry that was given none. Below feature level 6 it has the effect of 0. */
+export const afterBackoff = -0;
 
 /** The body of a `turn` operation. */
 export interface Turn {
@@ -179,7 +184,12 @@ export class SessionLifecycle {
     }
     notes.setLastError(number, turn.reason, turn.stack);
     notes.setFailures(number, turn.next === "retry" ? notes.failures(number) + 1 : 0);
-    const dueAtMs = moment.timestamp + turn.afterMs;
+    const afterMs =
+      Object.is(turn.afterMs, afterBackoff) &&
+      supports(this.#tables.context.level(), "defaultBackoff")
+        ? backoffDelayMs(defaultBackoff, notes.failures(number), jitterOf(moment, number))
+        : turn.afterMs;
+    const dueAtMs = moment.timestamp + afterMs;
     if (turn.next === "retry") return this.#endDelivery(written, dueAtMs, moment);
     if (turn.next === "sleep")
       return this.#endDelivery({ ...written, repeats: 0 }, dueAtMs, moment);

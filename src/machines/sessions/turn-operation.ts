@@ -8,7 +8,7 @@ import type { RequestOf } from "../../protocol/verbs/requests.ts";
 import { turnEnds } from "../../protocol/verbs/session-verbs.ts";
 import { checkedStack } from "../../protocol/stack.ts";
 import { bool, bytes, f64, list, oneOf, rest, struct, text, u16, u32 } from "../layout.ts";
-import type { Turn } from "./session-lifecycle.ts";
+import { type Turn, afterBackoff } from "./session-lifecycle.ts";
 
 /** The records that are read share the operation's buffer. */
 export const turnLayout = struct<Required<Turn>>({
@@ -31,7 +31,9 @@ const optionEnds: Readonly<Record<"afterMs" | "reason", readonly Turn["next"][]>
 
 /** Throws TrubaError BADVALUE if fields contradict each other. */
 export function checkedTurn(request: RequestOf<"session.turn">): Required<Turn> {
-  const { records = [], next = "hold", afterMs = 0, reason = "", seen = Infinity } = request;
+  const { records = [], next = "hold", reason = "", seen = Infinity } = request;
+  const afterMs =
+    next === "retry" && request.afterMs === undefined ? afterBackoff : request.afterMs || 0;
   for (const name of ["afterMs", "reason"] as const) {
     if (request[name] === undefined || optionEnds[name].includes(next)) continue;
     const message = `${name} requires next to be one of ${optionEnds[name].join(", ")}; got ${next}`;

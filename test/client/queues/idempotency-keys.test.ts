@@ -10,7 +10,7 @@ for (const way of ways)
   suite(`idempotency keys, ${way}`, () => {
     const here = suiteWorld(way);
 
-    test("Q104: a task has one key in every attempt, queue and list", async () => {
+    test("Q111: a task has one key in every attempt, queue and list", async () => {
       const jobs = await here.queue(queue("jobs"));
       const letters = here.db.queue(`{${jobs.name}}.dead`);
       await jobs.alter({ deadLetter: letters.name });
@@ -48,7 +48,7 @@ async function firstTask() {
 }
 
 suite("idempotency keys of two databases", () => {
-  test("Q104: tasks with the same number and time have different keys", async () => {
+  test("Q111: tasks with the same number and time have different keys", async () => {
     const [one, other] = [await firstTask(), await firstTask()];
     assert.deepEqual([one.task, one.pushedAt], [other.task, other.pushedAt]);
     assert.notEqual(one.idempotencyKey, other.idempotencyKey);

@@ -24,7 +24,7 @@ async function keysAt(world: RequestsWorld, index: number): Promise<string[]> {
 
 suite("idempotency keys after a restore", () => {
   for (const source of ["clients", "the inbox"])
-    test(`Q104: restored tasks keep their keys, and each new partition salts the tasks from ${source}`, async () => {
+    test(`Q111: restored tasks keep their keys, and each new partition salts the tasks from ${source}`, async () => {
       await using old = await RequestsWorld.open({ partitions: 1 });
       for (const queue of queues) await old.call("queue.create", { queue });
       await pushToEach(old);

@@ -25,8 +25,8 @@ import { newDeath } from "../rows/delivery-row.ts";
 import { noLosses } from "../rows/note-rows.ts";
 import { spendCredit } from "./failure-credit.ts";
 import { applyKeepRule } from "./kept-tasks.ts";
+import { queuedTask, replaceLateDeath } from "./key-rules.ts";
 import { lapsedDelivery } from "./late-holder.ts";
-import { queuedTask } from "./key-rules.ts";
 import { insertQueue } from "./queue-admin.ts";
 import { defaultRules, fittedPriority } from "../rows/queue-rules.ts";
 import { wasPurged } from "./recall.ts";
@@ -155,6 +155,7 @@ export function giveBack(
     if (why !== undefined)
       tables.context.notices.warn({ queue: queue.name, task: number, what: "is dead", why });
     announceEnd(tables, moment, number, task, { type: "dead", detail, reply });
+    const ownKey = key && Buffer.from(key);
     deadLetterTask(tables, moment, {
       number,
       task,
@@ -162,6 +163,7 @@ export function giveBack(
       deliveries,
       stays: options.stays === true,
     });
+    if (ownKey !== undefined) replaceLateDeath(tables, moment, queue, ownKey);
   } else if (isPurged) {
     tables.context.notices.warn({ queue: queue.name, task: number, ...droppedAfterPurge });
     dropTask(tables, moment, number);

@@ -101,7 +101,9 @@ export function popTasks(
       if (hasOnlyOneLoss(tables, number)) delete flags.alone;
     } else if (awaitsBegin) flags = { ...flags, provisional: true, awaitsBegin };
     if (flags?.provisional) tables.notes.set(number, { provisionalLease: terms.lease });
-    tasks.push(flags === undefined ? delivered : Object.assign(delivered, flags));
+    if (flags !== undefined) Object.assign(delivered, flags);
+    delivered.uid = tables.idempotencyKeyOf(queue, number, delivered.pushedAtMs);
+    tasks.push(delivered);
     if (queue.rules.keepValues) tables.notes.setStart(number, moment.timestamp);
   }
   if (tasks.length > 0) tables.breakers.delivered(queue.number, moment.timestamp);
@@ -158,7 +160,7 @@ function leaseTask(
   number: number,
   task: number,
   { lease, leaseMs: askedMs, nowMs, owner, origin }: LeaseTerms,
-): DeliveredTask {
+): DeliveredTask & { uid?: string } {
   const leaseMs = doubledLeaseMs(askedMs, tables.notes.endLapse(number));
   const leaseEndsAtMs = nowMs + leaseMs;
   const deliveries = tables.deliveries.deliveriesAt(tables.deliveries.find(number)) + 1;

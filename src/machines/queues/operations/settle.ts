@@ -26,7 +26,7 @@ export const nackDead = 2;
 export const nackReason = 4;
 export const nackStack = 8;
 export const nackTraits = 16;
-/** The delay of 0 was given, so the task's own back-off does not apply. */
+/** The delay of 0 was given, so no back-off applies. */
 export const nackAtOnce = 32;
 export const nackUnstarted = 64;
 

@@ -47,6 +47,8 @@ export interface TaskNotes extends Partial<Losses> {
   readonly lapsed?: LapsedDelivery | undefined;
   /** When the last delivery began. Only queues with `keepValues` record it. */
   readonly startedAtMs?: number;
+  /** The idempotency key of a task whose workflow run has got its reply. */
+  readonly runKey?: string;
 }
 
 export class NoteRows {
@@ -70,6 +72,10 @@ export class NoteRows {
   lossesOf(number: number): Losses {
     const notes = this.#read(number);
     return notes?.losses === undefined ? noLosses : (notes as Losses);
+  }
+
+  runKeyOf(number: number): string | undefined {
+    return this.#read(number)?.runKey;
   }
 
   /** With {@link noLosses}, the task also loses its expiries and its lapsed delivery. */
@@ -148,7 +154,8 @@ export class NoteRows {
   }
 
   #write(number: number, notes: TaskNotes): void {
-    const { failures, progress, startedAtMs, losses, lossesInRow, provisionalLease } = notes;
+    const { failures, progress, startedAtMs, losses, lossesInRow, provisionalLease, runKey } =
+      notes;
     const json = JSON.stringify({
       failures,
       progress,
@@ -157,6 +164,7 @@ export class NoteRows {
       provisionalLease,
       expiries: notes.expiries,
       lapsed: notes.lapsed,
+      runKey,
     });
     if (json === "{}") this.#rows.maybeRemove(number);
     else this.#rows.put(number, Buffer.from(json));
