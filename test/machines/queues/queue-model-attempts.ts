@@ -4,7 +4,12 @@ import type { ModelTask } from "./queue-model-content.ts";
 
 export type DeliveryEnd = "failed" | "fatal" | "lost" | "forgiven" | "uncounted";
 
-export const noLosses = { losses: 0, lossesInRow: 0 };
+export const noLosses = { losses: 0, lossesInRow: 0, expiries: 0, lapsed: undefined };
+
+/** Q108. */
+export function leaseMsOf({ expiries }: ModelTask, askedMs: number): number {
+  return Math.max(askedMs, Math.min(askedMs * 2 ** expiries, 3_600_000));
+}
 
 /** Counts the end of a delivery (Q10, Q11, Q50). Returns whether the task dies. */
 export function countEnd(task: ModelTask, settings: QueueSettings, end: DeliveryEnd): boolean {
@@ -34,8 +39,18 @@ export function warningsOf(task: ModelTask, settings: QueueSettings) {
   return {
     ...(!survives(task, settings, ["failed"]) && { last: true }),
     ...(alone && { alone }),
+    ...(task.losses === 0 && !alone && runsOnce(task, settings) && { once: true }),
     ...(task.losses > 0 && { losses: task.losses }),
   };
+}
+
+/** Q104: whether a worker that confirms starts gets the task provisionally. */
+export function awaitsBegin(task: ModelTask, settings: QueueSettings): boolean {
+  return !survives(task, settings, ["lost"]);
+}
+
+function runsOnce(task: ModelTask, { maxDeliveries, maxLosses }: QueueSettings): boolean {
+  return (ownLimitOf(task) ?? maxDeliveries) === 1 && !maxLosses;
 }
 
 /** Q61. A cautious pop is that of a default worker. */

@@ -41,6 +41,10 @@ export interface ModelTask {
   deliveries: number;
   losses: number;
   lossesInRow: number;
+  /** Q108. */
+  expiries: number;
+  /** Q106: what a late request restores. */
+  lapsed: Pick<ModelTask, "lease" | "deliveries" | "owner" | "losses" | "lossesInRow"> | undefined;
   /** Whether the queue was purged during the current delivery. */
   wasPurged?: boolean;
   /** Whether the current delivery waits to run alone, and has not begun. */

@@ -29,6 +29,14 @@ export function deliverable(
     .sort((a, b) => placeOf(a) - placeOf(b));
 }
 
+/** Whether its group would allow a waiting task to be leased now. */
+export function hasSpaceInGroup(content: Content, queue: ModelQueue, task: ModelTask): boolean {
+  if (!isIn(task, task.group)) return true;
+  const group = groupedIn(content, queue.number, task.group);
+  if (isSerial(queue) && group[0] !== task) return false;
+  return group.filter(isLeased).length < (queue.settings.groupConcurrency ?? 1);
+}
+
 /** At a delivery, sends a fair group to the back of the line. Returns whether it has. */
 export function maybePassTurn(content: Content, task: ModelTask, turn: number): boolean {
   task.turn = undefined;

@@ -13,7 +13,9 @@ import { type Lease, type RequestOf } from "../../../src/protocol/verbs/requests
 import { policyDefaults } from "../../../src/protocol/verbs/queue-policies.ts";
 import {
   type DeliveryEnd,
+  awaitsBegin,
   countEnd,
+  leaseMsOf,
   mayPrefetch,
   noLosses,
   ownLimitOf,
@@ -43,6 +45,7 @@ import { freeId, hasRule, recordId, takenId } from "./queue-model-dedup.ts";
 import {
   deliverable,
   forgetFinishedGroups,
+  hasSpaceInGroup,
   maybePassTurn,
   successorOf,
 } from "./queue-model-groups.ts";
@@ -361,8 +364,7 @@ export class QueueModel {
     const queue = this.#orDefault(request.queue);
     if (queue === undefined) return error("NOQUEUE");
     if (queue.paused) return { kind: "tasks", tasks: [] };
-    const leaseMs = request.leaseMs ?? queue.settings.leaseMs ?? 30_000;
-    const due = this.timestamp + leaseMs;
+    const askedMs = request.leaseMs ?? queue.settings.leaseMs ?? 30_000;
     const { startable = Infinity, cautiousBytes, isolates = false } = worker ?? {};
     const taken: ModelTask[] = [];
     const lease = this.number;
@@ -383,9 +385,13 @@ export class QueueModel {
     const held = owner !== undefined && owner.connection !== 0;
     const tasks = taken.map((task) => {
       const warnings = warningsOf(task, queue.settings);
-      Object.assign(task, { due, lease, wasPurged: false });
-      task.isProvisional = isolates && warnings.alone === true;
-      if (task.isProvisional && task.losses === 1) delete warnings.alone;
+      const leaseMs = leaseMsOf(task, askedMs);
+      const due = this.timestamp + leaseMs;
+      Object.assign(task, { due, lease, wasPurged: false, lapsed: undefined });
+      const isIsolated = isolates && warnings.alone === true;
+      const awaits = !isIsolated && worker?.confirms === true && awaitsBegin(task, queue.settings);
+      task.isProvisional = isIsolated || awaits;
+      if (isIsolated && task.losses === 1) delete warnings.alone;
       task.outlastsOwner = worker?.outlastsOwner === true;
       task.deliveries++;
       task.owner = held ? owner : undefined;
@@ -408,6 +414,7 @@ export class QueueModel {
         ...(this.isUpgraded && task.expiresAtMs > 0 && { expiresAtMs: task.expiresAtMs }),
         ...(this.isUpgraded && warnings),
         ...(task.isProvisional && { provisional: true }),
+        ...(awaits && { awaitsBegin: true }),
         uid: idempotencyKeyOf(task, request.queue),
       };
     });
@@ -424,16 +431,17 @@ export class QueueModel {
     const queue = this.#named(name);
     if (queue === undefined && name !== "default") return error("NOQUEUE");
     const leaseMs = asked.verb === "queue.extend" ? asked.request.leaseMs : undefined;
-    const end = this.timestamp + (leaseMs ?? queue?.settings.leaseMs ?? 30_000);
+    const askedMs = leaseMs ?? queue?.settings.leaseMs ?? 30_000;
+    const end = this.timestamp + askedMs;
     const lost: number[] = [];
     const { leases } = asked.request;
     for (const lease of leases) {
-      const task = this.#held(queue, lease);
+      const task = this.#held(queue, lease, ["queue.ack", "queue.nack"].includes(asked.verb));
       if (task === undefined) lost.push(lease.task);
       else if (asked.verb === "queue.ack") this.#ack(task);
       else if (asked.verb === "queue.nack") this.#nack(task, asked.request);
       else if (asked.verb === "queue.extend") {
-        task.due = end;
+        task.due = leaseMs === undefined ? this.timestamp + leaseMsOf(task, askedMs) : end;
         if (asked.request.begin === true) task.isProvisional = false;
       }
     }
@@ -445,7 +453,7 @@ export class QueueModel {
   #update({ queue: name, payload, metadata, ...lease }: RequestOf<"queue.update">): Outcome {
     const queue = this.#named(name);
     if (queue === undefined) return error("NOQUEUE");
-    const task = this.#held(queue, lease);
+    const task = this.#held(queue, lease, false);
     if (task === undefined) return error("LEASELOST");
     if ((payload?.length ?? 0) > (queue.settings.maxPayloadBytes ?? Infinity))
       return error("PAYLOADTOOLARGE");
@@ -457,14 +465,16 @@ export class QueueModel {
     return changed(true);
   }
 
-  #held(queue: ModelQueue | undefined, { task, lease }: Lease): ModelTask | undefined {
-    return this.content.tasks.find(
-      (each) =>
-        each.number === task &&
-        each.queue === queue?.number &&
-        each.state === "leased" &&
-        each.lease === lease,
-    );
+  /** Q106: resumes a lapsed delivery. */
+  #held(queue: ModelQueue | undefined, named: Lease, endsDelivery: boolean): ModelTask | undefined {
+    const task = this.content.tasks.find(({ number }) => number === named.task);
+    if (queue === undefined || task?.queue !== queue.number) return undefined;
+    if (task.state === "leased") return task.lease === named.lease ? task : undefined;
+    if (task.state !== "waiting" || task.lapsed?.lease !== named.lease) return undefined;
+    if (!endsDelivery && !hasSpaceInGroup(this.content, queue, task)) return undefined;
+    const due = this.timestamp + leaseMsOf(task, queue.settings.leaseMs ?? 30_000);
+    const resumed = { state: "leased", due, lapsed: undefined, isProvisional: false };
+    return Object.assign(task, task.lapsed, resumed, { turn: undefined });
   }
 
   #ack(task: ModelTask): void {
@@ -485,10 +495,17 @@ export class QueueModel {
     return Math.round(fullMs * (0.5 + jitterOf(moment, number) / 2));
   }
 
-  #lose(task: ModelTask): void {
+  #lose(task: ModelTask, isExpiry: boolean): void {
+    const { queue, lease, deliveries, losses, lossesInRow } = task;
+    const owner = isExpiry ? task.owner : undefined;
     const excused = task.losses === 1 ? "forgiven" : "uncounted";
     const counted = this.isUpgraded ? "lost" : "failed";
-    this.#giveBack(task, task.isProvisional ? excused : counted, 0, task.wasPurged);
+    const end = task.isProvisional ? excused : counted;
+    this.#giveBack(task, end, 0, task.wasPurged);
+    const isBack = task.state === "waiting" && task.queue === queue;
+    if (!this.isUpgraded || !isBack || end === "uncounted") return;
+    task.lapsed = { lease, deliveries, owner, losses, lossesInRow };
+    if (isExpiry) task.expiries++;
   }
 
   #giveBack(task: ModelTask, end: DeliveryEnd, delayMs = 0, isPurged = false): void {
@@ -676,7 +693,7 @@ export class QueueModel {
     held.sort((a, b) => a.number - b.number);
     for (const task of held.slice(0, sweepRows)) {
       if (task.outlastsOwner) task.owner = undefined;
-      else this.#lose(task);
+      else this.#lose(task, false);
     }
     return { kind: "count", count: Math.min(held.length, sweepRows) };
   }
@@ -688,7 +705,7 @@ export class QueueModel {
       this.content.tasks
         .filter((task) => task.state === state && task.due <= now && task.waitsFor === undefined)
         .sort((a, b) => a.due - b.due || a.number - b.number);
-    for (const task of inState("leased")) this.#lose(task);
+    for (const task of inState("leased")) this.#lose(task, true);
     for (const task of inState("delayed")) Object.assign(task, { state: "waiting", due: 0 });
     const expired = this.content.tasks.filter(
       (each) => isFree(each) && each.expiresAtMs > 0 && each.expiresAtMs <= now,

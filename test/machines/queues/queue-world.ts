@@ -74,6 +74,7 @@ interface WorkerDemand {
   /** Set for a default worker, which prefetches up to this size. */
   readonly cautiousBytes: number | undefined;
   readonly isolates: boolean;
+  readonly confirms?: boolean;
   readonly outlastsOwner: boolean;
 }
 
@@ -123,8 +124,8 @@ function operationOf(step: Step): Operation | Group {
 
 function encoded({ verb, request, owner = detached, worker }: AnyQueueRequest): Operation {
   if (verb !== "queue.pop" || worker === undefined) return queueOperation(verb, request, owner);
-  const { startable, cautiousBytes, isolates, outlastsOwner } = worker;
-  return popOperation({ ...request, isolates, outlastsOwner }, owner, startable, cautiousBytes);
+  const { startable, cautiousBytes, ...flags } = worker;
+  return popOperation({ ...request, ...flags }, owner, startable, cautiousBytes);
 }
 
 /** A replica with its own clock, for step-by-step scenarios. */

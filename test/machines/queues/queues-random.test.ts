@@ -275,7 +275,7 @@ suite("random queue operations (P3, P4, P5)", () => {
     );
   });
 
-  test("Q64, Q65, Q50 to Q53: after an upgrade, they agree on recalls, losses, keepDead and onDead", async () => {
+  test("Q64, Q65, Q50 to Q53: after an upgrade, they agree on recalls, losses, late results, keepDead and onDead", async () => {
     await forSeedsAsync(1, byRound({ short: 4, long: 200 }), (draws) =>
       checkRandomHistory(draws, {
         usesKeys: draws.oneIn(2),

@@ -118,7 +118,7 @@ export class WorkerCallers {
         ask(draws.oneIn(4) ? "queue.purge" : "queue.revive", { queue }),
         ask("queue.retry", { queue }),
       ]);
-    const leased = this.#model.tasksOf(queue, "leased");
+    const leased = this.#leasesIn(queue);
     if (leased.length > 0 && draws.oneIn(3)) {
       const { number, lease } = draws.pick(leased);
       const request = { queue, leases: [{ task: number, lease }] };
@@ -228,13 +228,25 @@ export class WorkerCallers {
       startable: draws.below(3),
       cautiousBytes: draws.oneIn(4) ? undefined : draws.pick([7, 1_000]),
       isolates: draws.oneIn(2),
+      confirms: draws.oneIn(2),
       outlastsOwner: draws.oneIn(4),
     };
     return { verb: "queue.pop", request: { queue, count: 1 + draws.below(4) }, owner, worker };
   }
 
+  /** The current leases, and those that a late request may resume. */
+  #leasesIn(queue: string): { number: number; lease: number }[] {
+    const lapsed = [
+      ...this.#model.tasksOf(queue, "waiting"),
+      ...this.#model.tasksOf(queue, "delayed"),
+    ].flatMap(({ number, lapsed: late }) =>
+      late === undefined ? [] : { number, lease: late.lease },
+    );
+    return [...this.#model.tasksOf(queue, "leased"), ...lapsed];
+  }
+
   #settle(queue: string): AnyQueueRequest | undefined {
-    const leased = this.#model.tasksOf(queue, "leased");
+    const leased = this.#leasesIn(queue);
     if (leased.length === 0) return undefined;
     const { number: task, lease } = this.#draws.pick(leased);
     const request = { queue, leases: [{ task, lease }] };
