@@ -18,7 +18,7 @@ export interface LastingOptions<Item> {
   ahead?(credit: number): number;
   items(items: readonly Item[]): void;
   /** Resolves when all pending settlements have reached the node. */
-  settled(): Promise<void>;
+  settled(): Promise<unknown>;
   /** In a channel without connections: the stream that held the delivered items was lost. */
   lost(loss: Loss): void;
   /** Whether to subscribe again after this error, which is normally permanent. */

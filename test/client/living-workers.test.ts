@@ -237,7 +237,9 @@ suite("a task that no handler has seen", () => {
       const schema = { "~standard": { version: 1, vendor: "test", validate } } as const;
       await other.push({});
       let starts = 0;
-      db.queue("default", { schema }).work(quiet, () => void starts++);
+      db.queue("default", { schema }).work(quiet, () => {
+        starts++;
+      });
       await world.pass(31_000);
       await must(await other.pop()).ack();
       await world.pass(15_000);

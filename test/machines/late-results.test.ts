@@ -136,12 +136,12 @@ test("Q109: a lease that ends in the reservation of a broken connection is a los
   }
 });
 
-suite("a task with one attempt", () => {
-  const confirmed = (world: QueueWorld) => {
-    const outcome = apply(world, popOperation({ queue, confirms: true }, alice));
-    return outcome.kind === "tasks" ? outcome.tasks : assert.fail(codeOf(outcome));
-  };
+function confirmed(world: QueueWorld) {
+  const outcome = apply(world, popOperation({ queue, confirms: true }, alice));
+  return outcome.kind === "tasks" ? outcome.tasks : assert.fail(codeOf(outcome));
+}
 
+suite("a task with one attempt", () => {
   test("Q104: survives every loss until it has begun", () => {
     const world = worldAt(6, { maxDeliveries: 1 });
     world.push({ queue });
@@ -176,22 +176,22 @@ suite("a task with one attempt", () => {
     });
 });
 
-suite("a session whose silence timeout has passed", () => {
-  function taken(maxRepeats = 0) {
-    const replica = new SessionReplica({ kinds: [kind("mail", { maxRepeats })] });
-    replica.apply(levelOperation(6));
-    const session = replica.stored(0);
-    const expire = (): void => {
-      replica.pass(must(replica.get(session).dueAtMs) - replica.moment.timestamp);
-      replica.apply(due);
-    };
-    const take = (owner = alice) => {
-      replica.pass(60_000);
-      return must(replica.take(["mail"], 1, owner)[0]);
-    };
-    return { replica, session, expire, take };
-  }
+function taken(maxRepeats = 0) {
+  const replica = new SessionReplica({ kinds: [kind("mail", { maxRepeats })] });
+  replica.apply(levelOperation(6));
+  const session = replica.stored(0);
+  const expire = (): void => {
+    replica.pass(must(replica.get(session).dueAtMs) - replica.moment.timestamp);
+    replica.apply(due);
+  };
+  const take = (owner = alice) => {
+    replica.pass(60_000);
+    return must(replica.take(["mail"], 1, owner)[0]);
+  };
+  return { replica, session, expire, take };
+}
 
+suite("a session whose silence timeout has passed", () => {
   test("Q106: is held again by a late write, with its epoch", () => {
     const { replica, session, expire, take } = taken();
     const { epoch } = take();

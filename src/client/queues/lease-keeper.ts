@@ -124,7 +124,9 @@ export class LeaseKeeper {
     held.awaitsBegin = false;
     return this.#batches.begin(held).then(
       () => void (held.receivedMs = clock.monotonicMs()),
-      () => void (held.fate === "held" && this.refuse(held)),
+      () => {
+        if (held.fate === "held") this.refuse(held);
+      },
     );
   }
 

@@ -106,7 +106,7 @@ export abstract class SessionPool<Subject> extends HandlerPool<Subject> {
       items: (sessions) => {
         for (const one of sessions) this.#take(one, subscription);
       },
-      settled: async () => void (await keeper.caller.resultsWritten()),
+      settled: () => keeper.caller.resultsWritten(),
       lost: (loss) => {
         const own = [...this.#held].flatMap(([held, from]) => (from === subscription ? held : []));
         keeper.disconnected(loss, new Set(own));

@@ -8,7 +8,7 @@ import { NodeNetwork } from "../../../src/base/network/node-network.ts";
 import { SeededRandom } from "../../../src/base/seeded-random.ts";
 import { restoreBackup } from "../../../src/node/backup/restore.ts";
 import { pluck } from "../../support/checks.ts";
-import { codeOf, RequestsWorld, turn, worldWithQueue } from "./requests-world.ts";
+import { RequestsWorld, turn, worldWithQueue } from "./requests-world.ts";
 
 const queue = "q";
 
