@@ -44,7 +44,11 @@ const lossAtStart =
  * too, and in a cluster either can be noticed first.
  */
 function comparable(text: string, stored: string): string {
-  const withoutEpochs = text.replaceAll(/ epoch \d+ kind/g, " kind");
+  // Releases before 0.9.0 did not list the idempotency keys of tasks.
+  const known = stored.includes(" idempotencyKey ")
+    ? text
+    : text.replaceAll(/ idempotencyKey [^\s\]]+/g, "");
+  const withoutEpochs = known.replaceAll(/ epoch \d+ kind/g, " kind");
   if (!/the holder's connection ended|its worker crashed/.test(stored)) return withoutEpochs;
   return withoutEpochs
     .replaceAll(/ atMs \d+ reason the (holder's connection|lease) ended/g, " lost")
