@@ -12,7 +12,7 @@ function block(ms: number): void {
 }
 
 const reports = queue("reports", { lease: "1s", keep: "1h", maxDeliveries: 1 });
-const exports = session("export", { silence: "1s" });
+const exports = session("export", { silence: "1s", repeats: 1 });
 
 suite("a handler that blocks the event loop", { skip: notBuilt }, () => {
   test("keeps its task, session or step beyond the lease if the node was blocked too", async () => {
@@ -38,7 +38,7 @@ suite("a handler that blocks the event loop", { skip: notBuilt }, () => {
     assert.deepEqual(happened, ["returns at once", "task", "session", "step"]);
   });
 
-  test("is named as the cause when another process has taken its task or session back", async () => {
+  test("is named as the cause when a server has declared its task or session dead", async () => {
     await using node = await ServerProcess.start();
     const errors: string[] = [];
     const options = { onError: (error: unknown) => void errors.push(String(error)) };
