@@ -160,7 +160,7 @@ export class DatabaseCluster implements ClusterPort, DatabaseWorld {
   #check(host: number, replica: Partition): void {
     if (!replica.hasState) return;
     const { id, position, number, timestamp, digest, log } = replica;
-    this.oracle.times.note(id, number, lastOperationMs(replica));
+    this.oracle.times.note(id, number, lastOperationMs(replica), { level: replica.level });
     this.trace.mix("host", host, id, position, number);
     const place = `partition ${id} at position ${position}`;
     const key = `${place} ${markOfToken(log.status().token)}`;

@@ -72,7 +72,7 @@ export class PlacementPort implements ClusterPort {
     else if (this.#isUnheard(node)) for (const listener of this.#suspicionListeners) listener(host);
     for (const replica of node.replicas) {
       const { id, position, number, digest } = replica;
-      this.oracle.times.note(id, number, lastOperationMs(replica));
+      this.oracle.times.note(id, number, lastOperationMs(replica), { level: replica.level });
       this.#applied[id] = Math.max(this.oracle.committed(id), position);
       const known = this.#digests.get(`${id} ${position}`);
       if (known === undefined) this.#digests.set(`${id} ${position}`, digest);

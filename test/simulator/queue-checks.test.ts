@@ -7,6 +7,7 @@ import {
   mortal,
   nack,
   nothing,
+  numberMs,
   of,
   pop,
   push,
@@ -24,6 +25,12 @@ import {
 
 const lost = refused("LEASELOST", "");
 const full = refused("QUEUEFULL", "");
+/** Task 1 in its second delivery, with a lease of this length. */
+const second = (lease: number, leaseMs: number) => {
+  const leaseEndsAtMs = lease * numberMs + leaseMs;
+  return tasks(lease, { task: 1, stamp: 1, deliveries: 2, leaseMs, leaseEndsAtMs });
+};
+
 suite("the queue checker", () => {
   accepts("tasks that are pushed, popped in order and acknowledged", two(q))
     .did(pop(q, { count: 2 }), tasks(3, { task: 1, stamp: 1 }, { task: 2, stamp: 2 }))
@@ -36,12 +43,16 @@ suite("the queue checker", () => {
     .did(ack(q, of(2, 3)), settled())
     .leftTask(q, 1, 1, "waiting");
   accepts("a task that returns to its position when its lease expires", firstLeased())
-    .did(pop(q), tasks(20, { task: 1, stamp: 1, deliveries: 2 }))
+    .did(pop(q), second(20, 2_000))
     .did(ack(q, of(1, 3)), lost)
     .did(nack(q, of(1, 20)), settled())
     .did(
       pop(q, { count: 2 }),
-      tasks(22, { task: 1, stamp: 1, deliveries: 3 }, { task: 2, stamp: 2 }),
+      tasks(
+        22,
+        { task: 1, stamp: 1, deliveries: 3, leaseMs: 2_000, leaseEndsAtMs: 4_200 },
+        { task: 2, stamp: 2 },
+      ),
     )
     .did(ack(q, of(1, 22), of(2, 22)), settled(2));
   accepts("immediate redelivery after a task's holder disconnects", firstLeased())
@@ -69,7 +80,7 @@ suite("the queue checker", () => {
   accepts("a task that stays leased after an extension", firstLeased())
     .did(extend(q, of(1, 3)), settled(1, 2_000))
     .did(pop(q), tasks(11, { task: 2, stamp: 2 }))
-    .did(pop(q), tasks(20, { task: 1, stamp: 1, deliveries: 2 }))
+    .did(pop(q), second(20, 2_000))
     .did(ack(q, of(2, 11)), lost)
     .did(ack(q, of(1, 20)), settled())
     .leftTask(q, 2, 2, "waiting", 1);
@@ -149,6 +160,18 @@ suite("the queue checker", () => {
     .leftTask(q, 1, 1, "leased", 1)
     .leftTask(q, 2, 2, "waiting")
     .leftTask(q, 5, 3, "waiting");
+  finds("a lease that is not doubled after an expiry", /leased for 1000 ms/, firstLeased()).did(
+    pop(q),
+    second(20, 1_000),
+  );
+  finds("a lease that is doubled twice for one expiry", /leased for 4000 ms/, firstLeased()).did(
+    pop(q),
+    second(20, 4_000),
+  );
+  finds("a lease that is doubled after a nack in time", /leased for 2000 ms/, firstLeased())
+    .did(nack(q, of(1, 3)), settled())
+    .did(push(q, 3), pushed(5))
+    .did(pop(q), second(20, 2_000));
   finds("a delayed task that is delivered early", /P4: early/)
     .did(push(q, 1, { delayMs: 500 }), pushed(1))
     .did(pop(q), tasks(5, { task: 1, stamp: 1 }));
@@ -192,7 +215,7 @@ suite("the queue checker", () => {
   finds("more deliveries than the queue allows", /P4: .* was handed out as delivery 3/)
     .did(push(mortal, 1), pushed(1))
     .did(pop(mortal), tasks(2, { task: 1, stamp: 1 }))
-    .did(pop(mortal), tasks(20, { task: 1, stamp: 1, deliveries: 2 }))
+    .did(pop(mortal), second(20, 2_000))
     .did(pop(mortal), tasks(40, { task: 1, stamp: 1, deliveries: 3 }));
   finds("a task that is dead before its last delivery", /P4: .* is dead after 1 deliveries/)
     .did(push(mortal, 1), pushed(1))

@@ -165,12 +165,10 @@ export class Checks {
     // Its state is being replaced by a checkpoint of another replica.
     if (!copy.hasState) return;
     seen.position = position;
-    this.times.note(
-      partition,
-      number,
-      lastOperationMs(copy),
-      copy.stack.pressure.has("diskRefusesResults"),
-    );
+    this.times.note(partition, number, lastOperationMs(copy), {
+      isPaced: copy.stack.pressure.has("diskRefusesResults"),
+      level: copy.level,
+    });
     const base = host.group(partition)?.raft.baseIndex ?? 0;
     if (base > checkpointer.position || checkpointer.position > position) {
       throw new Violation(

@@ -3,11 +3,14 @@
  * goes back, so two known points bound the time between them.
  */
 import { must } from "../../../src/base/assert.ts";
+import { maxLevel } from "../../../src/base/feature-level.ts";
+import { type Rule, supports } from "../../../src/machines/rule-levels.ts";
 
 interface Points {
-  /** Ascending; `times` holds the log time of each. */
+  /** Ascending; `times` and `levels` hold the log time and the feature level of each. */
   readonly numbers: number[];
   readonly times: number[];
+  readonly levels: number[];
   /** The indexes of the points at which a full disk paced the delivery of sessions. */
   readonly paced: Set<number>;
 }
@@ -19,12 +22,18 @@ export class LogTimes {
    * Records the log time at which an operation was applied. Ignores numbers that do not exceed the
    * last one recorded.
    */
-  note(partition: number, number: number, timestamp: number, isPaced = false): void {
-    const { numbers, times, paced } = this.#of(partition);
+  note(
+    partition: number,
+    number: number,
+    timestamp: number,
+    { isPaced = false, level = maxLevel }: { isPaced?: boolean; level?: number } = {},
+  ): void {
+    const { numbers, times, levels, paced } = this.#of(partition);
     if (numbers.length > 0 && number <= must(numbers.at(-1))) return;
     if (isPaced) paced.add(numbers.length);
     numbers.push(number);
     times.push(timestamp);
+    levels.push(level);
   }
 
   /** The latest time at which the operation can have been applied; Infinity if unknown. */
@@ -48,8 +57,17 @@ export class LogTimes {
     return paced.has(at) || paced.has(at - 1);
   }
 
+  /** Whether the rule applied to the operation; `undefined` if the level rose around it. */
+  hasRule(partition: number, number: number, rule: Rule): boolean | undefined {
+    const { numbers, levels } = this.#of(partition);
+    const at = firstAtLeast(numbers, number);
+    if (supports(levels[at - 1] ?? 0, rule)) return true;
+    return supports(levels[at] ?? maxLevel, rule) ? undefined : false;
+  }
+
   #of(partition: number): Points {
-    return (this.#partitions[partition] ??= { numbers: [], times: [], paced: new Set() });
+    this.#partitions[partition] ??= { numbers: [], times: [], levels: [], paced: new Set() };
+    return this.#partitions[partition];
   }
 }
 

@@ -26,6 +26,8 @@ export interface Push {
 export interface Delivery extends DeliveredTask {
   /** Log time at which it was handed out. */
   readonly atMs: number;
+  /** The length of the lease that the pop asked for, or the queue's. */
+  readonly askedMs: number;
   readonly call: StateCall;
   readonly by: number;
 }
@@ -178,7 +180,7 @@ export class QueueFacts {
     const what = told(call);
     if (outcome?.kind !== "tasks" || what.kind !== "done") return;
     const { by } = what;
-    const leaseMs = request.leaseMs ?? must(this.world.queues.get(request.queue)).leaseMs;
+    const askedMs = request.leaseMs ?? must(this.world.queues.get(request.queue)).leaseMs;
     for (const delivered of outcome.tasks) {
       const stamp = stampOf(Buffer.from(delivered.payload));
       const task = this.#task({
@@ -187,8 +189,8 @@ export class QueueFacts {
         number: delivered.task,
         seen: () => `it was handed out: ${textOfCall(call)}`,
       });
-      const atMs = delivered.leaseEndsAtMs - leaseMs;
-      task.deliveries.push({ ...delivered, atMs, call, by });
+      const atMs = delivered.leaseEndsAtMs - (delivered.leaseMs ?? askedMs);
+      task.deliveries.push({ ...delivered, atMs, askedMs, call, by });
       checkUnchanged(task, delivered);
       task.pushedAtMs = delivered.pushedAtMs;
       this.#checkTime(call, delivered.lease, atMs);

@@ -1,7 +1,7 @@
 /**
  * One holder per lease. Between two deliveries, the first lease is over or given back, or its owner
- * is gone. No task returns before its delay, deliveries are counted, and a valid lease is not
- * refused. Only certain violations are reported: an unknown outcome may have been anything.
+ * is gone. No task returns before its delay, deliveries are counted, and each expiry doubles the
+ * next lease. Only certain violations are reported: an unknown outcome may have been anything.
  */
 import { must } from "../../../src/base/assert.ts";
 import { SimulationError } from "../../node-state.ts";
@@ -14,6 +14,7 @@ export function checkLeases(facts: QueueFacts): void {
     for (const [at, delivery] of task.deliveries.entries()) {
       checkDelay(facts, task, delivery);
       checkCount(facts, task, delivery, at === 0 ? undefined : must(task.deliveries[at - 1]));
+      checkLength(facts, task, delivery, task.deliveries.slice(0, at));
       checkSettled(facts, task, delivery);
       const next = task.deliveries[at + 1];
       if (next !== undefined) checkRedelivery(facts, task, delivery, next);
@@ -73,13 +74,67 @@ function checkCount(
   );
 }
 
+/** The lease has the length that was asked for, doubled for each earlier expiry. */
+function checkLength(
+  facts: QueueFacts,
+  task: Task,
+  delivery: Delivery,
+  earlier: readonly Delivery[],
+): void {
+  const { askedMs, leaseMs = askedMs, call, by } = delivery;
+  const { times } = facts.world;
+  let least = 0;
+  let most = facts.ghosts(task.queue.name, by).length;
+  for (const before of earlier) {
+    const own = task.settlings.filter((one) => one.lease === before.lease);
+    const hasRule = times.hasRule(call.partition, before.lease, "lateResults");
+    if (hasRule === true && !mayEndOtherwise(facts, before, own, by)) least++;
+    most += expiriesAtMost(facts, before, own, delivery);
+  }
+  // A task that dies forgets its expiries.
+  if (facts.revived.has(task.queue.name)) least = 0;
+  if (times.hasRule(call.partition, delivery.lease, "lateResults") === false) most = 0;
+  if (isDoubled(leaseMs, askedMs, { least, most })) return;
+  throw new SimulationError(
+    `P4: ${nameOf(task)} was leased for ${leaseMs} ms; ${askedMs} ms were asked for, and ${least} to ${most} of its leases had expired: ${textOfCall(call)}`,
+  );
+}
+
+/** Whether `lengthMs` is `askedMs`, doubled `least` to `most` times, up to an hour. */
+export function isDoubled(
+  lengthMs: number,
+  askedMs: number,
+  { least, most }: { readonly least: number; readonly most: number },
+): boolean {
+  for (let count = least; count <= most; count++)
+    if (lengthMs === Math.min(askedMs * 2 ** count, 3_600_000)) return true;
+  return false;
+}
+
+/** How often a lease can have expired before a later delivery. Each late request resumes it. */
+function expiriesAtMost(
+  facts: QueueFacts,
+  delivery: Delivery,
+  own: readonly Settling[],
+  later: Delivery,
+): number {
+  const nack = own.find(({ verb, verdict }) => verb === "queue.nack" && verdict === "done");
+  const endedBy = nack === undefined ? Infinity : latest(facts, nack);
+  const resuming = own.filter((one) => one.verdict !== "lost" && !endsLease(one));
+  const ends = resuming.map((one) => Math.max(delivery.atMs, earliest(facts, one)) + one.leaseMs);
+  const byMs = Math.min(endedBy, later.atMs);
+  return [delivery.leaseEndsAtMs, ...ends].filter((endsAtMs) => endsAtMs <= byMs).length;
+}
+
+function endsLease({ verb }: Settling): boolean {
+  return verb === "queue.ack" || verb === "queue.nack";
+}
+
 /** Checks the calls that ended a lease, and refusals of a valid lease. */
 function checkSettled(facts: QueueFacts, task: Task, delivery: Delivery): void {
-  const { lease, call } = delivery;
+  const { lease } = delivery;
   const own = task.settlings.filter((one) => one.lease === lease);
-  const ends = own.filter(
-    ({ verb, verdict }) => verdict === "done" && (verb === "queue.ack" || verb === "queue.nack"),
-  );
+  const ends = own.filter((one) => one.verdict === "done" && endsLease(one));
   if (ends.length > 1)
     throw new SimulationError(
       `P2: the lease ${lease} of ${nameOf(task)} was ended twice: ${ends.map((one) => textOfCall(one.call)).join(" and ")}`,
@@ -88,11 +143,11 @@ function checkSettled(facts: QueueFacts, task: Task, delivery: Delivery): void {
     if (one.verdict !== "lost") continue;
     const what = told(one.call);
     if (what.kind !== "done" || mayEndOtherwise(facts, delivery, own, what.by, one)) continue;
-    const latest = facts.world.times.latest(call.partition, facts.numbers(one.call).below);
+    const refusedBy = latest(facts, one);
     const until = earliestEnd(delivery, own, what.by, facts);
-    if (latest >= until) continue;
+    if (refusedBy >= until) continue;
     throw new SimulationError(
-      `P4: the lease ${lease} of ${nameOf(task)} holds until ${until}, and was refused by ${latest}: ${textOfCall(one.call)}`,
+      `P4: the lease ${lease} of ${nameOf(task)} holds until ${until}, and was refused by ${refusedBy}: ${textOfCall(one.call)}`,
     );
   }
 }
@@ -107,12 +162,12 @@ function mayEndOtherwise(
 ): boolean {
   const { call } = delivery;
   if (!call.detached && facts.world.ownerEnded(call) < by) return true;
+  return mayBeSettled(own, by, but);
+}
+
+function mayBeSettled(own: readonly Settling[], by: number, but?: Settling): boolean {
   return own.some(
-    (one) =>
-      one !== but &&
-      one.call.invoked < by &&
-      one.verdict !== "lost" &&
-      (one.verb === "queue.ack" || one.verb === "queue.nack"),
+    (one) => one !== but && one.call.invoked < by && one.verdict !== "lost" && endsLease(one),
   );
 }
 
@@ -144,6 +199,10 @@ function earliestEnd(
 
 function earliest(facts: QueueFacts, { call }: Settling): number {
   return facts.world.times.earliest(call.partition, facts.numbers(call).above);
+}
+
+function latest(facts: QueueFacts, { call }: Settling): number {
+  return facts.world.times.latest(call.partition, facts.numbers(call).below);
 }
 
 function doneBy({ call }: Settling): number {
