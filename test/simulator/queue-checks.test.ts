@@ -81,9 +81,13 @@ suite("the queue checker", () => {
     .did(extend(q, of(1, 3)), settled(1, 2_000))
     .did(pop(q), tasks(11, { task: 2, stamp: 2 }))
     .did(pop(q), second(20, 2_000))
-    .did(ack(q, of(2, 11)), lost)
-    .did(ack(q, of(1, 20)), settled())
-    .leftTask(q, 2, 2, "waiting", 1);
+    .did(ack(q, of(2, 11)), settled())
+    .did(ack(q, of(1, 20)), settled());
+  accepts("a late acknowledgement of a task that nobody else has got", firstLeased())
+    .did(push(q, 3), pushed(20))
+    .did(ack(q, of(1, 3)), settled())
+    .leftTask(q, 2, 2, "waiting")
+    .leftTask(q, 20, 3, "waiting");
   accepts("a nack that does not count as a delivery", firstLeased())
     .did(nack(q, of(1, 3), { uncounted: true }), settled())
     .did(pop(q), tasks(5, { task: 1, stamp: 1 }))
@@ -160,6 +164,12 @@ suite("the queue checker", () => {
     .leftTask(q, 1, 1, "leased", 1)
     .leftTask(q, 2, 2, "waiting")
     .leftTask(q, 5, 3, "waiting");
+  finds("a late acknowledgement that is refused for no reason", /late lease 3/, firstLeased())
+    .did(push(q, 3), pushed(20))
+    .did(ack(q, of(1, 3)), lost);
+  finds("a late extension after another delivery", /accepted after lease 20/, firstLeased())
+    .did(pop(q), second(20, 2_000))
+    .did(extend(q, of(1, 3)), settled(1, 3_100));
   finds("a lease that is not doubled after an expiry", /leased for 1000 ms/, firstLeased()).did(
     pop(q),
     second(20, 1_000),

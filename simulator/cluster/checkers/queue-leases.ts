@@ -1,7 +1,8 @@
 /**
  * One holder per lease. Between two deliveries, the first lease is over or given back, or its owner
  * is gone. No task returns before its delay, deliveries are counted, and each expiry doubles the
- * next lease. Only certain violations are reported: an unknown outcome may have been anything.
+ * next lease. A lease is accepted until the next delivery, even after its end, and never later.
+ * Only certain violations are reported: an unknown outcome may have been anything.
  */
 import { must } from "../../../src/base/assert.ts";
 import { SimulationError } from "../../node-state.ts";
@@ -130,7 +131,7 @@ function endsLease({ verb }: Settling): boolean {
   return verb === "queue.ack" || verb === "queue.nack";
 }
 
-/** Checks the calls that ended a lease, and refusals of a valid lease. */
+/** Checks the calls that ended a lease, and that no other call was wrongly refused or accepted. */
 function checkSettled(facts: QueueFacts, task: Task, delivery: Delivery): void {
   const { lease } = delivery;
   const own = task.settlings.filter((one) => one.lease === lease);
@@ -140,16 +141,52 @@ function checkSettled(facts: QueueFacts, task: Task, delivery: Delivery): void {
       `P2: the lease ${lease} of ${nameOf(task)} was ended twice: ${ends.map((one) => textOfCall(one.call)).join(" and ")}`,
     );
   for (const one of own) {
-    if (one.verdict !== "lost") continue;
+    if (one.verdict === "done") checkAccepted(facts, task, one);
     const what = told(one.call);
-    if (what.kind !== "done" || mayEndOtherwise(facts, delivery, own, what.by, one)) continue;
+    if (one.verdict !== "lost" || what.kind !== "done" || mayBeSettled(own, what.by, one)) continue;
     const refusedBy = latest(facts, one);
     const until = earliestEnd(delivery, own, what.by, facts);
-    if (refusedBy >= until) continue;
-    throw new SimulationError(
-      `P4: the lease ${lease} of ${nameOf(task)} holds until ${until}, and was refused by ${refusedBy}: ${textOfCall(one.call)}`,
-    );
+    if (refusedBy < until && !mayEndOtherwise(facts, delivery, own, what.by, one))
+      throw new SimulationError(
+        `P4: the lease ${lease} of ${nameOf(task)} holds until ${until}, and was refused by ${refusedBy}: ${textOfCall(one.call)}`,
+      );
+    if (mustResume(facts, task, delivery, one))
+      throw new SimulationError(
+        `P4: the late lease ${lease} of ${nameOf(task)} was refused, although nobody else had got the task: ${textOfCall(one.call)}`,
+      );
   }
+}
+
+function checkAccepted(facts: QueueFacts, task: Task, { lease, call }: Settling): void {
+  const { above } = facts.numbers(call);
+  const later = task.deliveries.find((one) => one.lease > lease && one.lease <= above);
+  if (later === undefined) return;
+  throw new SimulationError(
+    `P4: two holders: the lease ${lease} of ${nameOf(task)} was accepted after lease ${later.lease}: ${textOfCall(call)}`,
+  );
+}
+
+/** Whether the task certainly waited, with no delivery since this one, when `late` was applied. */
+function mustResume(facts: QueueFacts, task: Task, delivery: Delivery, late: Settling): boolean {
+  const { queue, push, deliveries } = task;
+  const { lease, call } = delivery;
+  const { expiryMs = Infinity } = push.request;
+  const { below } = facts.numbers(late.call);
+  return (
+    facts.world.times.hasRule(call.partition, lease, "lateResults") === true &&
+    !facts.world.ownerStopped(call) &&
+    delivery.deliveries !== queue.maxDeliveries &&
+    !facts.purged.has(queue.name) &&
+    !(
+      task.atHome &&
+      expiryMs < Infinity &&
+      delivery.pushedAtMs + expiryMs <= latest(facts, late)
+    ) &&
+    !deliveries.some(
+      (one) => one.lease > lease && one.lease < below && one.call.invoked < doneBy(late),
+    ) &&
+    facts.ghosts(queue.name, doneBy(late)).length === 0
+  );
 }
 
 /** Whether anything other than a timeout may have ended the lease by moment `by`. */
