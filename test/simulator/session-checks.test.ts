@@ -55,6 +55,11 @@ const stored = (number: number, byOperation: number, dueAtMs: number): Outcome =
   session("stored", number, byOperation, { dueAtMs });
 const deleted = (number: number, epoch: number): Outcome => session("deleted", number, epoch);
 const dead = (number: number, byOperation: number): Outcome => session("dead", number, byOperation);
+/** Session 1 with record 1 in its first repeat, with this silence timeout. */
+const givenFor = (epoch: number, silenceMs: number): Outcome => {
+  const first = { session: id(1), epoch, kind: "kind", repeats: 1, createdAtMs: 0 };
+  return { kind: "sessions", sessions: [{ ...first, records: [payload(1)], silenceMs }] };
+};
 
 /** Session 1 with record 1, opened by operation 1. */
 const one = (): StateStory => new StateStory().did(open(1), session("created", 1, 1));
@@ -72,9 +77,13 @@ suite("the session checker", () => {
     .did(take(), given(20, [1, 2, 3, 4]), everywhere)
     .did(remove(1, 20), deleted(1, 20));
   accepts("a silent session owner that is fenced when it returns", one())
-    .did(take(), given(20, [1, 1, 1]), everywhere)
+    .did(take(), givenFor(20, 2_000), everywhere)
     .did(append(1, 1, 2), fenced)
     .did(remove(1, 20), deleted(1, 20));
+  accepts("a late write to a session that nobody else has got", one())
+    .did(push(q, 3), pushed(20))
+    .did(remove(1, 1), deleted(1, 1))
+    .leftTask(q, 20, 3, "waiting");
   accepts("a session that is taken again after its owner disconnects", one())
     .leaves()
     .did(take(), given(3, [1, 1, 1]), everywhere)
@@ -179,6 +188,17 @@ suite("the session checker", () => {
     .did(push(q, 3), pushed(4))
     .leftSession(1, "active", 0, 1)
     .leftTask(q, 4, 3, "waiting");
+  finds("a late write that is fenced for no reason", /no owner since epoch 1/, one())
+    .did(push(q, 3), pushed(20))
+    .did(append(1, 1, 2), fenced)
+    .leftSession(1, "stored", 0, 1)
+    .leftTask(q, 20, 3, "waiting");
+  finds("a silence timeout that is not doubled", /timeout of 1000 ms/, one())
+    .did(take(), givenFor(20, 1_000), everywhere)
+    .did(remove(1, 20), deleted(1, 20));
+  finds("a silence timeout that is doubled after a store", /timeout of 2000 ms/, away())
+    .did(take(), givenFor(20, 2_000), everywhere)
+    .did(remove(1, 20), deleted(1, 20));
   finds("repeats that are not counted", /P4: .* as repeat 1/, away())
     .did(take(), given(10, [1, 1, 1]), everywhere)
     .did(store(1, 10), stored(1, 11, 2_000))

@@ -61,7 +61,7 @@ export class LogTimes {
   hasRule(partition: number, number: number, rule: Rule): boolean | undefined {
     const { numbers, levels } = this.#of(partition);
     const at = firstAtLeast(numbers, number);
-    if (supports(levels[at - 1] ?? 0, rule)) return true;
+    if (supports(levels[numbers[at] === number ? at : at - 1] ?? 0, rule)) return true;
     return supports(levels[at] ?? maxLevel, rule) ? undefined : false;
   }
 

@@ -1,10 +1,12 @@
 /**
  * Checks the owners of sessions. An old epoch never writes, and no session is handed out early or
- * while it has an owner. Repeats are counted, and a store reports the true due time. Only certain
+ * while it has an owner. A late owner may write until the next delivery, and each silence doubles
+ * the next timeout. Repeats are counted, and a store reports the true due time. Only certain
  * violations are reported.
  */
 import { must } from "../../../src/base/assert.ts";
 import { SimulationError } from "../../node-state.ts";
+import { isDoubled } from "./queue-leases.ts";
 import type { Holding, Session, SessionFacts, Write } from "./session-facts.ts";
 import { textOfCall, told } from "../workloads/state-call.ts";
 
@@ -22,6 +24,7 @@ export function checkOwners(facts: SessionFacts): void {
     for (const [at, holding] of session.holdings.entries()) {
       if (at > 0) checkHandover(facts, session, must(session.holdings[at - 1]), holding);
       checkEnded(session, holding);
+      checkSilence(facts, session, holding, session.holdings.slice(0, at));
     }
   }
 }
@@ -63,16 +66,67 @@ function checkEnded(session: Session, { epoch }: Holding): void {
 function checkRefused(facts: SessionFacts, session: Session, write: Write): void {
   const holding = session.holdings.find(({ epoch }) => epoch === write.epoch);
   const by = knownBy(write);
-  if (holding === undefined || mayHaveEnded(facts, session, holding, by, write)) return;
-  if (session.holdings.some(({ epoch }) => epoch > write.epoch)) return;
-  const latest = facts.world.times.latest(
-    session.partition,
-    facts.numbers(write.call, session).below,
-  );
+  if (holding === undefined || mayBeReleased(session, holding, by, write)) return;
+  const { below } = facts.numbers(write.call, session);
+  const isLater = ({ epoch, call }: Holding): boolean =>
+    epoch > write.epoch && epoch < below && call.invoked < by;
+  if (session.holdings.some(isLater)) return;
+  if (mustResume(facts, session, holding, by))
+    throw new SimulationError(
+      `P4: session ${session.id} has had no owner since epoch ${write.epoch}, and a write with it was refused: ${textOfCall(write.call)}; it came from ${textOfCall(holding.call)}`,
+    );
+  if (mayHaveEnded(facts, session, holding, by, write)) return;
+  const latest = facts.world.times.latest(session.partition, below);
   const until = silentAt(facts, session, holding, write);
   if (latest >= until) return;
   throw new SimulationError(
     `P4: session ${session.id} has epoch ${write.epoch} until ${until}, and a write with it was refused by ${latest}: ${textOfCall(write.call)}; it came from ${textOfCall(holding.call)}`,
+  );
+}
+
+/** Whether a session that the node has taken from this owner is certainly stored until `by`. */
+function mustResume(facts: SessionFacts, session: Session, holding: Holding, by: number): boolean {
+  const { kind, partition } = session;
+  return (
+    facts.world.times.hasRule(partition, holding.epoch, "lateResults") === true &&
+    !facts.world.ownerStopped(holding.call) &&
+    (kind.maxRepeats === 0 || holding.repeats < kind.maxRepeats) &&
+    facts.ghosts(kind.name, by) === 0
+  );
+}
+
+/** The silence timeout is the kind's, doubled for each one that has passed before. */
+function checkSilence(
+  facts: SessionFacts,
+  session: Session,
+  { epoch, silenceMs, by, call }: Holding,
+  earlier: readonly Holding[],
+): void {
+  const { id, kind, partition, opened, writes, revivals } = session;
+  const { times } = facts.world;
+  const isOpeningKnown = opened !== undefined && session.holdings[0]?.call === opened;
+  let least = 0;
+  let most = facts.ghosts(kind.name, by) + (isOpeningKnown ? 0 : 1);
+  for (const before of earlier) {
+    const hasRule = times.hasRule(partition, before.epoch, "lateResults");
+    if (hasRule === true && !mayHaveEnded(facts, session, before, by)) least++;
+    // Each write may resume the ownership, and so begins a timeout that can pass.
+    const own = writes.filter((one) => one.epoch === before.epoch);
+    const store = own.find(({ verb, verdict }) => verb === "session.store" && verdict === "done");
+    const endedByMs = times.latest(partition, store?.outcome?.epoch ?? epoch);
+    const beginnings = own
+      .filter((one) => one !== store)
+      .map((one) => Math.max(before.epoch, facts.numbers(one.call, session).above));
+    most += [before.epoch, ...beginnings].filter(
+      (number) => times.earliest(partition, number) + before.silenceMs <= endedByMs,
+    ).length;
+  }
+  // A session that dies forgets its timeouts.
+  if (revivals.length > 0) least = 0;
+  if (times.hasRule(partition, epoch, "lateResults") === false) most = 0;
+  if (isDoubled(silenceMs, kind.silenceMs, { least, most })) return;
+  throw new SimulationError(
+    `P4: session ${id} got a silence timeout of ${silenceMs} ms; its kind has ${kind.silenceMs} ms, and ${least} to ${most} timeouts had passed: ${textOfCall(call)}`,
   );
 }
 
@@ -85,6 +139,10 @@ function mayHaveEnded(
   but?: Write,
 ): boolean {
   if (!holding.detached && facts.world.ownerEnded(holding.call) < by) return true;
+  return mayBeReleased(session, holding, by, but);
+}
+
+function mayBeReleased(session: Session, holding: Holding, by: number, but?: Write): boolean {
   return session.writes.some(
     (one) =>
       one !== but &&
@@ -97,7 +155,7 @@ function mayHaveEnded(
 
 /** The earliest log time at which the session can count as hung, given its owner's writes. */
 function silentAt(facts: SessionFacts, session: Session, holding: Holding, until?: Write): number {
-  let at = facts.world.times.earliest(session.partition, holding.epoch) + session.kind.silenceMs;
+  let at = facts.world.times.earliest(session.partition, holding.epoch) + holding.silenceMs;
   for (const { epoch, outcome, verb, call } of session.writes) {
     if (epoch !== holding.epoch || outcome === undefined) continue;
     if (verb === "session.store" || verb === "session.delete") continue;

@@ -22,6 +22,8 @@ export interface Holding {
   readonly epoch: number;
   /** Number of takes so far; 0 for the owner that opened the session. */
   readonly repeats: number;
+  /** The silence timeout with which the ownership began. */
+  readonly silenceMs: number;
   /** Stamps of the session's records when the ownership began. */
   readonly records: readonly number[];
   readonly call: StateCall;
@@ -159,6 +161,7 @@ export class SessionFacts {
     session.holdings.push({
       epoch: outcome.epoch,
       repeats: 0,
+      silenceMs: session.kind.silenceMs,
       records: stamp === 0 ? [] : [stamp],
       call,
       by: what.by,
@@ -173,10 +176,11 @@ export class SessionFacts {
     for (const delivered of outcome.sessions) {
       const session = this.#session(delivered.session, delivered.kind, () => textOfCall(call));
       const records = this.#recordsOf(session, delivered.records, () => textOfCall(call));
-      const { epoch, repeats } = delivered;
+      const { epoch, repeats, silenceMs = session.kind.silenceMs } = delivered;
       session.holdings.push({
         epoch,
         repeats,
+        silenceMs,
         records,
         call,
         by: what.by,
