@@ -55,8 +55,10 @@ function checkCount(
       (one) =>
         one.verb === "queue.nack" && one.uncounted && one.lease === lease && one.verdict !== "lost",
     );
-  const isUncounted =
-    before !== undefined && (given(before.lease) || facts.world.ownerStopped(before.call));
+  const isSpared = ({ call, lease }: Delivery): boolean =>
+    facts.world.ownerStopped(call) &&
+    !(maxDeliveries === 1 && facts.world.times.hasRule(call.partition, lease, "singleAttempts"));
+  const isUncounted = before !== undefined && (given(before.lease) || isSpared(before));
   const counted = isUncounted ? 0 : 1;
   const ghosts = facts.ghosts(task.queue.name, delivery.by).length;
   // A revived task counts as never delivered.

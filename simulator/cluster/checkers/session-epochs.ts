@@ -178,7 +178,9 @@ function checkHandover(
   const text = (): string => `${textOfCall(before.call)}; then ${textOfCall(after.call)}`;
   const ghosts = facts.ghosts(kind.name, after.by);
   const revived = session.revivals.some(({ invoked }) => invoked < after.by);
-  const counted = facts.world.ownerStopped(before.call) ? 0 : 1;
+  const runsOnce =
+    kind.maxRepeats === 1 && facts.world.times.hasRule(partition, before.epoch, "singleAttempts");
+  const counted = facts.world.ownerStopped(before.call) && !runsOnce ? 0 : 1;
   const [least, most] = [revived ? 1 : before.repeats + counted, before.repeats + 1 + ghosts];
   if (
     after.repeats < least ||
