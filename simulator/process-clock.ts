@@ -11,6 +11,8 @@ export class ProcessClock implements Clock {
   #state: "running" | "paused" | "dead" = "running";
   /** Tasks that came due during a pause, in order. Later tasks queue behind them. */
   #held: (() => void)[] = [];
+  /** The time that the monotonic clock has missed. See {@link suspend}. */
+  #asleepMs = 0;
 
   constructor(time: Clock, options: { wallOffsetMs?: number } = {}) {
     this.#time = time;
@@ -22,15 +24,19 @@ export class ProcessClock implements Clock {
   }
 
   monotonicMs(): number {
-    return this.#time.monotonicMs();
+    return this.#time.monotonicMs() - this.#asleepMs;
   }
 
   after(delayMs: number, task: () => void): Timer {
     let cancelled = false;
+    const dueMs = this.monotonicMs() + delayMs;
+    const asleepMs = this.#asleepMs;
     const guarded = (): void => {
-      if (!cancelled) task();
+      if (cancelled) return;
+      if (this.#asleepMs === asleepMs) task();
+      else timer = this.after(Math.max(0, dueMs - this.monotonicMs()), task);
     };
-    const timer = this.#time.after(delayMs, () => this.#run(guarded));
+    let timer = this.#time.after(delayMs, () => this.#run(guarded));
     return {
       cancel: () => {
         cancelled = true;
@@ -54,6 +60,15 @@ export class ProcessClock implements Clock {
   /** Like SIGSTOP: time passes, but nothing runs until `resume`. */
   pause(): void {
     if (this.#state === "running") this.#state = "paused";
+  }
+
+  /** Like a laptop's sleep: a pause of `ms` that only the wall clock shows. */
+  suspend(ms: number): void {
+    this.pause();
+    this.#time.after(ms, () => {
+      this.#asleepMs += ms;
+      this.resume();
+    });
   }
 
   resume(): void {

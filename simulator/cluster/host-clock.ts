@@ -14,6 +14,8 @@ export class HostClock implements Clock {
   readonly #turnMs: number;
   /** The time until which this process is blocked in a call. */
   #busyUntilMs = 0;
+  /** Likewise for {@link block}. */
+  #blockedUntilMs = 0;
   #waiting: (() => void)[] = [];
   /** The latest wall time that the process was shown, as of {@link #shownAtMs}. */
   #shownMs = -Infinity;
@@ -28,7 +30,8 @@ export class HostClock implements Clock {
   }
 
   wallMs(): number {
-    const wallMs = this.#process.wallMs();
+    const blockedMs = Math.max(0, this.#blockedUntilMs - this.#time.monotonicMs());
+    const wallMs = this.#process.wallMs() + blockedMs;
     this.#shownMs = Math.max(wallMs, this.latestMs);
     this.#shownAtMs = this.monotonicMs();
     return wallMs;
@@ -40,7 +43,7 @@ export class HostClock implements Clock {
   }
 
   monotonicMs(): number {
-    return this.#time.monotonicMs() + this.lagMs;
+    return this.#process.monotonicMs() + this.lagMs;
   }
 
   /** How far the process is ahead of simulated time. It resumes once that much time has passed. */
@@ -71,7 +74,13 @@ export class HostClock implements Clock {
 
   /** Blocks this process for `ms`. */
   elapse(ms: number): void {
-    this.#busyUntilMs = this.monotonicMs() + ms;
+    this.#busyUntilMs = this.#time.monotonicMs() + this.lagMs + ms;
+  }
+
+  /** Like {@link elapse}, for a call that is long enough to show on the wall clock. */
+  block(ms: number): void {
+    this.elapse(ms);
+    this.#blockedUntilMs = this.#busyUntilMs;
   }
 
   jumpWall(ms: number): void {
@@ -84,6 +93,10 @@ export class HostClock implements Clock {
 
   pause(): void {
     this.#process.pause();
+  }
+
+  suspend(ms: number): void {
+    this.#process.suspend(ms);
   }
 
   resume(): void {

@@ -1,6 +1,7 @@
 /** One seed: a cluster, its clients and its faults, from the first start to the last comparison. */
 import type { SimulationError } from "../node-state.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
+import { LivingDrills } from "../living/living-drills.ts";
 import { SimulatedClock } from "../simulated-clock.ts";
 import { cacheAllValues, drawValueLimits, requireValues } from "../values/value-audit.ts";
 import { Violation } from "./violation.ts";
@@ -68,6 +69,8 @@ export interface RunOptions {
   readonly workflows?: boolean | undefined;
   /** Replaces all other load with tasks that fail, crash their workers or are recalled. */
   readonly deaths?: boolean | undefined;
+  /** Overrides the number of scenes with living workers, which follow `attempts` and `deaths`. */
+  readonly scenes?: number | undefined;
   /** Overrides the network type drawn from the seed. */
   readonly network?: Swarm["network"] | undefined;
   /** Forces backups and a rolling upgrade into the run. Default: every fourth seed. */
@@ -88,9 +91,9 @@ export async function runSeed(seed: number, options: RunOptions = {}): Promise<S
 
 /** The workload that replaces all others, if the options select one. */
 function ownLoadOf({ handlers, attempts, workflows, deaths }: RunOptions) {
-  if (deaths === true) return { swarmOf: clientSwarm, Load: DeathWorkload };
+  if (deaths === true) return { swarmOf: clientSwarm, Load: DeathWorkload, scenes: 3 };
   if (workflows === true) return { swarmOf: workflowSwarm, Load: WorkflowWorkload };
-  if (attempts === true) return { swarmOf: attemptsSwarm, Load: AttemptsWorkload };
+  if (attempts === true) return { swarmOf: attemptsSwarm, Load: AttemptsWorkload, scenes: 12 };
   return handlers === true ? { swarmOf: handlerSwarm, Load: HandlerWorkload } : undefined;
 }
 
@@ -135,6 +138,11 @@ async function runSwarm(
   try {
     if (handled === undefined) undecided = await play(cluster, workload, backups);
     else await handled.play();
+    const scenes = options.scenes ?? own?.scenes ?? 0;
+    if (scenes > 0) {
+      const isAlone = swarm.hosts === 1;
+      await new LivingDrills(cluster, new SeededRandom(random.u32()), { isAlone }).play(scenes);
+    }
   } catch (error) {
     violation = describe(error);
     trace.say("fault", violation.partition, `violation: ${violation.text}`);

@@ -47,6 +47,10 @@ export class DatabaseHost {
     return this.process?.node;
   }
 
+  get clock(): HostClock | undefined {
+    return this.process?.clock;
+  }
+
   start(): void {
     const world = this.#world;
     const { time, random, swarm, database, weather, trace } = world;

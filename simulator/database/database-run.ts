@@ -13,6 +13,7 @@ import { recordLimits } from "../cluster/swarm.ts";
 import { Trace } from "../cluster/trace.ts";
 import { Violation } from "../cluster/violation.ts";
 import { Workload } from "../cluster/workloads/workload.ts";
+import { LivingDrills } from "../living/living-drills.ts";
 import { SimulatedClock } from "../simulated-clock.ts";
 import { cacheAllValues, drawValueLimits, requireValues } from "../values/value-audit.ts";
 import { InboxWorkload } from "./inbox-workload.ts";
@@ -93,6 +94,7 @@ async function play(
   await until(cluster, "a node with an empty disk has the same state", () => isConverged(cluster));
   await requireValues(world);
   await until(cluster, "the database has compacted its values", () => isCompacted(cluster));
+  await new LivingDrills(cluster, cluster.random, { isAlone: false }).play(2);
   return undecided;
 }
 

@@ -5,21 +5,35 @@ import { SeededRandom } from "../../../src/base/seeded-random.ts";
 import type { Clock } from "../../../src/base/time/clock.ts";
 import { RespChannel } from "../../../src/client/resp/resp-channel.ts";
 import { Truba } from "../../../src/client/truba.ts";
+import type { Node } from "../../../src/node/node.ts";
+import type { Channel } from "../../../src/protocol/channel.ts";
 import { ClientPort } from "../../../src/server/resp/client-port.ts";
 import { CommandIndex } from "../../../src/server/resp/command-index.ts";
 import { commandTable } from "../../../src/server/resp/command-table.ts";
 import { ServerContext } from "../../../src/server/server-context.ts";
 import { pick } from "../../draws.ts";
 import { SimulatedNetwork } from "../../simulated-network.ts";
-import type { Cluster } from "../cluster.ts";
+import type { HostClock } from "../host-clock.ts";
 import { addressOf } from "./stream-network.ts";
 
+/** A cluster on either engine. */
+export interface ServingCluster {
+  readonly time: Clock;
+  readonly hosts: readonly number[];
+  readonly machines: readonly {
+    readonly number: number;
+    readonly node: Node | undefined;
+    readonly clock: HostClock | undefined;
+  }[];
+  onHostDown(listener: (host: number) => void): void;
+}
+
 export class ClientNetwork extends SimulatedNetwork {
-  readonly #cluster: Cluster;
+  readonly #cluster: ServingCluster;
   readonly #commands = new CommandIndex(commandTable());
   readonly #listening = new Set<number>();
 
-  constructor(cluster: Cluster, random: Random) {
+  constructor(cluster: ServingCluster, random: Random) {
     super({ clock: cluster.time, random, splitProbability: 0.05 });
     this.#cluster = cluster;
     cluster.onHostDown((host) => {
@@ -50,12 +64,21 @@ export class ClientNetwork extends SimulatedNetwork {
 
   /** A client on the host `name`. It tries a random node first. */
   client(name: string, clock: Clock): Truba {
+    const random = new SeededRandom(this.random.u32());
+    return new Truba(this.channel(name, clock, random), { clock, random, logger: silentLogger });
+  }
+
+  channel(name: string, clock: Clock, random: Random): Channel {
     const { hosts } = this.#cluster;
     const first = pick(this.random, hosts);
     const addresses = hosts.map((host) => addressOf((first + host) % hosts.length));
-    const seams = { clock, random: new SeededRandom(this.random.u32()), logger: silentLogger };
     const network = this.host(name, clock);
-    return new Truba(new RespChannel({ ...seams, network, addresses, timeoutMs: 30_000 }), seams);
+    return new RespChannel({ clock, random, network, addresses, timeoutMs: 30_000 });
+  }
+
+  /** Whether all nodes refuse new connections, as while a proxy restarts. */
+  refuseAll(isRefused: boolean): void {
+    for (const host of this.#cluster.hosts) this.refuse(addressOf(host).host, isRefused);
   }
 
   /** Breaks all connections of a client. */

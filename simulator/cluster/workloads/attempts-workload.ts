@@ -68,6 +68,7 @@ export class AttemptsWorkload {
   /** Found dead, and not checked yet. */
   readonly #dead: DeadJob[] = [];
   #isInjectingFaults = true;
+  #hasEnded = false;
   #acknowledged = 0;
 
   constructor(cluster: Cluster, random: Random) {
@@ -94,8 +95,9 @@ export class AttemptsWorkload {
       this.#isInjectingFaults = cluster.time.monotonicMs() < calmAtMs;
       this.#check(calmAtMs);
       oldest = [...this.#open][0];
-      if (oldest === undefined && !this.#isInjectingFaults) return;
+      if (oldest === undefined && !this.#isInjectingFaults) break;
     }
+    this.#hasEnded = true;
   }
 
   #check(calmAtMs: number): void {
@@ -127,6 +129,7 @@ export class AttemptsWorkload {
     const { time, machines } = this.#cluster;
     for (;;) {
       await delay(time, jobEveryMs);
+      if (this.#hasEnded) return;
       for (const host of machines) this.#maybeWork(host);
       const target = { name: pick(random, names), isTask: chance(random, 0.5) };
       const poison = pick<Nature>(random, ["throws", "hangs", "late", "unavailable"]);
