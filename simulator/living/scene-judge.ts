@@ -68,7 +68,7 @@ function wrongRepeat(story: SceneStory, { job, runs }: JobStory): string | undef
   if (scene.attempts === 1) return "has one attempt, and has started twice";
   if (mustRunOnce(scene)) return "has started twice";
   if (scene.fault === "block") {
-    const doublings = Math.ceil(Math.log2(scene.stallMs / scene.leaseMs));
+    const doublings = Math.ceil(Math.log2((blockersCount(scene) * scene.stallMs) / scene.leaseMs));
     return job.blocks && runs.length > doublings + 1 ? "needs too many leases" : undefined;
   }
   if (scene.fault === "timeout" && job.blocks) {
@@ -92,6 +92,8 @@ function wrongStart(story: SceneStory, { job, runs, wasBegun }: JobStory): strin
   // A delivery that was on its way cannot be reclaimed, and is lost when the grace ends.
   if (fault === "cuts" && first.attempt > 1 && first.fromMs < faultMs + limits.reclaimGraceMs)
     return "has used an attempt within the grace";
+  // A second block may begin just after a delivery.
+  if (blockersCount(scene) > 1) return undefined;
   if (job.isLate && mustRunOnce(scene) && first.attempt > 1 && hadBegunWork(story))
     return "was given to a worker whose lease had expired";
   const hasHelp = place === "directory" && workersCount > 1 && !hasOwner && !wasBegun;
@@ -99,6 +101,10 @@ function wrongStart(story: SceneStory, { job, runs, wasBegun }: JobStory): strin
   if (hasHelp && isLong && job.group === undefined && !isInBatchOfBlocker(story, first))
     return first.fromMs < faultMs + scene.stallMs ? undefined : "was kept by a blocked worker";
   return undefined;
+}
+
+function blockersCount({ jobs }: Scene): number {
+  return jobs.filter(({ blocks }) => blocks).length;
 }
 
 /** Nothing shows the node that a worker is stalled if it holds no work. */

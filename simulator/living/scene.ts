@@ -9,8 +9,8 @@ export interface Scene {
   readonly place: "network" | "directory" | "embedded";
   /**
    * - `cuts`: connections break, for less than the grace and the lease.
-   * - `block`: the handler of one job blocks its process for longer than the lease, each time.
-   * - `timeout`: it does so only the first time, and for longer than its timeout.
+   * - `block`: the handlers of some jobs block their process for longer than the lease, each time.
+   * - `timeout`: one does so only the first time, and for longer than its timeout.
    * - `sleep`: the first worker's machine is suspended, and may lose its connection.
    * - `pause`: only that worker's process is.
    * - `stop`, `close`, `kill`: that worker ends in this way.
@@ -69,11 +69,16 @@ export function drawScene(random: Random, name: string, place: Scene["place"]): 
   const needsSuccessor = !stalls && fault !== "cuts";
   const leaseMs = stalls || fault === "timeout" ? 3_000 : 30_000;
   const hasGroups = (kind === "tasks" || kind === "batches") && chance(random, 0.5);
-  const blocker = fault === "block" || fault === "timeout" ? pick(random, [0, 1, 3]) : -1;
+  const blockers: readonly number[] =
+    fault === "block"
+      ? pick(random, [[0], [1], [3], [0, 1], [0, 2]])
+      : fault === "timeout"
+        ? [1]
+        : [];
   const jobs = Array.from({ length: 8 }, (_, number) => ({
     group: hasGroups ? pick(random, ["a", "b", "c"]) : undefined,
     waitMs: pick(random, fault === "cuts" ? [0, 300, 3_000] : [0, 20, 400]),
-    blocks: number === blocker,
+    blocks: blockers.includes(number),
     isLate: stalls && number >= 6,
   }));
   return {
