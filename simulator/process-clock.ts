@@ -8,10 +8,10 @@ import { DriftingWall } from "./drifting-wall.ts";
 export class ProcessClock implements Clock {
   readonly #time: Clock;
   readonly #wall: DriftingWall;
-  #state: "running" | "paused" | "dead" = "running";
+  #state: "running" | "paused" | "suspended" | "dead" = "running";
   /** Tasks that came due during a pause, in order. Later tasks queue behind them. */
   #held: (() => void)[] = [];
-  /** The time that the monotonic clock has missed. See {@link suspend}. */
+  /** The time that the monotonic clock has missed. See {@link maybeSuspend}. */
   #asleepMs = 0;
 
   constructor(time: Clock, options: { wallOffsetMs?: number } = {}) {
@@ -62,13 +62,17 @@ export class ProcessClock implements Clock {
     if (this.#state === "running") this.#state = "paused";
   }
 
-  /** Like a laptop's sleep: a pause of `ms` that only the wall clock shows. */
-  suspend(ms: number): void {
-    this.pause();
+  /** Like a laptop's sleep: a pause of `ms` that only the wall clock shows. It must be running. */
+  maybeSuspend(ms: number): boolean {
+    if (this.#state !== "running") return false;
+    this.#state = "suspended";
     this.#time.after(ms, () => {
+      if (this.#state === "dead") return;
       this.#asleepMs += ms;
+      this.#state = "paused";
       this.resume();
     });
+    return true;
   }
 
   resume(): void {

@@ -95,8 +95,11 @@ export class HostClock implements Clock {
     this.#process.pause();
   }
 
+  /** See {@link ProcessClock.maybeSuspend}. A blocking call goes on afterwards. */
   suspend(ms: number): void {
-    this.#process.suspend(ms);
+    if (!this.#process.maybeSuspend(ms)) return;
+    this.#busyUntilMs += ms;
+    this.#blockedUntilMs += ms;
   }
 
   resume(): void {

@@ -40,6 +40,8 @@ function wrongEnd({ job, end, lines, mayBeLost, mayBePurged }: JobStory): string
 
 function wrongAttempts({ job, queue, end, lines, isCalm }: JobStory): string | undefined {
   const { maxDeliveries, maxLosses } = queue.settings;
+  if (maxDeliveries === 1 && maxLosses === undefined && countOf(lines, "started") > 1)
+    return "it has one attempt, and has started twice";
   for (const [at, line] of lines.entries()) {
     if (line.event !== "started") continue;
     if (line.isLast !== (line.deliveries === maxDeliveries)) return "isLast is wrong";

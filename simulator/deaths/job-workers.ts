@@ -42,6 +42,8 @@ export interface WorkerProcess {
   note(note: Note): void;
   sleep(ms: number): Promise<void>;
   chance(probability: number): boolean;
+  /** Called in each handler, which may then block its process. */
+  mayBlock?(): void;
   crash(): void;
 }
 
@@ -62,6 +64,7 @@ export function workOnJobs(db: Truba, queues: readonly QueuePlan[], own: WorkerP
     const job = task.json() as Job;
     own.note({ event: "started", job: job.id, deliveries: task.deliveries, isLast: task.isLast });
     if (job.handlerMs > 0) await own.sleep(job.handlerMs);
+    own.mayBlock?.();
     own.note({ event: ends[job.kind], job: job.id });
     if (job.kind === "poison") own.crash();
     if (job.kind !== "good") throw new Error(failureOf(job));

@@ -1,23 +1,32 @@
 /**
  * An operator and two worker processes, which use the library over RESP. Besides the faults of the
- * cluster, workers are killed and paused, and connections break.
+ * cluster, workers are killed, paused and suspended, and connections break.
  */
 import { without } from "../../../src/base/present.ts";
-import type { Random } from "../../../src/base/random.ts";
+import { type Random, randomBelow } from "../../../src/base/random.ts";
 import { delay } from "../../../src/base/time/clock.ts";
 import { isNodeFull, isTriedAgain } from "../../../src/client/caller.ts";
 import type { Truba } from "../../../src/client/truba.ts";
 import { pick } from "../../draws.ts";
 import { withFixedStacks } from "../../outage/fixed-stacks.ts";
-import { ProcessClock } from "../../process-clock.ts";
 import { Liveness } from "../checkers/liveness.ts";
 import type { Cluster } from "../cluster.ts";
+import { HostClock } from "../host-clock.ts";
 import { ClientNetwork } from "../network/client-network.ts";
 import { type Swarm, drawInterval } from "../swarm.ts";
 import { Violation } from "../violation.ts";
 
 const workerNames = ["worker1", "worker2"];
 const tickMs = 50;
+const faults = [
+  "killed",
+  "paused",
+  "disconnected",
+  "killed",
+  "paused",
+  "disconnected",
+  "suspended",
+] as const;
 /** How long the operator may take once all faults are healed. */
 const endMaxMs = 3_600_000;
 
@@ -33,7 +42,7 @@ export function clientSwarm(swarm: Swarm): Swarm {
 }
 
 /** Starts the workers of a new process. */
-type Program = (db: Truba, clock: ProcessClock, name: string) => { finished(): Promise<void> }[];
+type Program = (db: Truba, clock: HostClock, name: string) => { finished(): Promise<void> }[];
 
 export class ClientProcesses {
   /** Whether all faults have ended. */
@@ -42,7 +51,7 @@ export class ClientProcesses {
   readonly #random: Random;
   readonly #program: Program;
   readonly #network: ClientNetwork;
-  readonly #workers = new Map<string, ProcessClock>();
+  readonly #workers = new Map<string, HostClock>();
   #hasEnded = false;
 
   constructor(cluster: Cluster, random: Random, program: Program) {
@@ -100,7 +109,7 @@ export class ClientProcesses {
     for (;;) {
       await delay(time, drawInterval(random, everyMs));
       if (this.isCalm) return;
-      const fault = pick(random, ["killed", "paused", "disconnected"] as const);
+      const fault = pick(random, faults);
       const name = pick(
         random,
         fault === "disconnected" ? [...workerNames, "operator"] : workerNames,
@@ -109,6 +118,7 @@ export class ClientProcesses {
       onFault?.(`${name} is ${fault}`);
       if (fault === "disconnected") this.#network.disconnect(name);
       else if (fault === "killed") this.replace(name);
+      else if (fault === "suspended") this.#workers.get(name)?.suspend(randomBelow(random, 10_000));
       else {
         const clock = this.#workers.get(name);
         clock?.pause();
@@ -126,7 +136,7 @@ export class ClientProcesses {
 
   #start(name: string): void {
     const cluster = this.#cluster;
-    const clock = new ProcessClock(cluster.time);
+    const clock = new HostClock(cluster.time, { wallOffsetMs: 0, onTask() {} });
     this.#workers.set(name, clock);
     for (const worker of this.#program(this.#network.client(name, clock), clock, name))
       worker

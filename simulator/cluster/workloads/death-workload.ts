@@ -4,13 +4,14 @@
  */
 import { must } from "../../../src/base/assert.ts";
 import { type Random, chance } from "../../../src/base/random.ts";
-import { type Clock, delay } from "../../../src/base/time/clock.ts";
+import { delay } from "../../../src/base/time/clock.ts";
 import type { Truba } from "../../../src/client/truba.ts";
 import { type JournalLine, type QueuePlan, workOnJobs } from "../../deaths/job-workers.ts";
 import { RecallDrills } from "../../deaths/recall-drills.ts";
 import { DeathScenario } from "../../deaths/scenario.ts";
 import { pick } from "../../draws.ts";
 import type { Cluster } from "../cluster.ts";
+import type { HostClock } from "../host-clock.ts";
 import { drawInterval } from "../swarm.ts";
 import { ClientProcesses } from "./client-processes.ts";
 
@@ -28,6 +29,8 @@ export class DeathWorkload {
   readonly #random: Random;
   readonly #clients: ClientProcesses;
   readonly #queues: readonly QueuePlan[];
+  /** Its tasks survive no loss, so it is used only while good tasks may die anyway. */
+  readonly #onceQueue: QueuePlan;
   readonly #journal: JournalLine[] = [];
   #processesCount = 0;
 
@@ -36,6 +39,8 @@ export class DeathWorkload {
     this.#random = random;
     this.#clients = new ClientProcesses(cluster, random, (...process) => this.#work(...process));
     this.#queues = ["images", "mail"].map((name) => drawQueue(random, name));
+    const { settings, ...plan } = drawQueue(random, "payments");
+    this.#onceQueue = { ...plan, settings: { lease: settings.lease, maxDeliveries: 1 } };
   }
 
   get jobs(): number {
@@ -54,7 +59,7 @@ export class DeathWorkload {
       db,
       clock,
       random,
-      queues,
+      queues: [...queues, this.#onceQueue],
       patienceMs,
       journal: () => this.#journal,
       persist: (send) => clients.persist(send),
@@ -62,7 +67,7 @@ export class DeathWorkload {
     await scenario.createQueues();
     clients.startWorkers();
     void clients.disturb();
-    while (!clients.isCalm) await this.#act(scenario, pick(random, queues));
+    while (!clients.isCalm) await this.#act(scenario, pick(random, scenario.site.queues));
     await delay(clock, recoveryMs);
     await scenario.judge({ isCalm: false, mayBeLost: true });
 
@@ -94,11 +99,11 @@ export class DeathWorkload {
     if (pauses) await scenario.write((id) => handle.resume(id));
   }
 
-  #work(db: Truba, clock: Clock, name: string) {
+  #work(db: Truba, clock: HostClock, name: string) {
     const process = ++this.#processesCount;
     // The microtasks of a killed process still run.
     let hasCrashed = false;
-    return workOnJobs(db, this.#queues, {
+    return workOnJobs(db, [...this.#queues, this.#onceQueue], {
       note: (note) => {
         if (hasCrashed) return;
         this.#journal.push({ ...note, process });
@@ -110,6 +115,11 @@ export class DeathWorkload {
       },
       sleep: (ms) => delay(clock, ms),
       chance: (probability) => chance(this.#random, probability),
+      mayBlock: () => {
+        if (hasCrashed || this.#clients.isCalm || !chance(this.#random, 0.01)) return;
+        this.#cluster.trace.say("fault", -1, `${name} is blocked`);
+        clock.block(pick(this.#random, [4_000, 8_000]));
+      },
       crash: () => {
         if (!hasCrashed) this.#clients.replace(name);
         hasCrashed = true;
