@@ -140,8 +140,8 @@ export const slowUnitFiles = filesOf(`
   server/resp/bursts server/resp/pipelines server/resp/redis-habits server/resp/takes
   server/status/health server/status/overview server/status/spread-status server/status/task-holders
   server/transcripts simulator/archive simulator/archive-month simulator/cluster simulator/database
-  simulator/deaths simulator/documents simulator/handlers simulator/members simulator/mutant-runs
-  simulator/outage simulator/workflows simulator/workload state/checkpoint-store-crash stored
+  simulator/deaths simulator/documents simulator/handlers simulator/living simulator/members
+  simulator/mutant-runs simulator/outage simulator/workflows simulator/workload state/checkpoint-store-crash stored
   stored-archive stored-operations stored-paths values/bundled-values values/cluster values/compaction
   values/derived values/histories values/surfaces wal/crash-points wal/retire
 `);

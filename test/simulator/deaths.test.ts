@@ -7,7 +7,7 @@ import { playUntil } from "../support/seed-search.ts";
 import { faultsFor } from "./run-length.ts";
 
 async function play(seed: number) {
-  const report = await runSeed(seed, { deaths: true, adjust: faultsFor(5_000) });
+  const report = await runSeed(seed, { deaths: true, scenes: 0, adjust: faultsFor(5_000) });
   assert.equal(report.violation?.text, undefined);
   return { ...must(report.tasks), hash: report.hash };
 }

@@ -23,7 +23,7 @@ suite("simulated nodes that deliver to a handler", () => {
   test("during outages and restarts, only poison jobs become dead and other jobs complete", async () => {
     const totals = { writes: byRound({ short: 50, long: 300 }) };
     await playUntil(totals, byRound({ short: 1, long: 3 }), async (seed) => {
-      const report = await runSeed(seed, { attempts: true, adjust: faultsFor(10_000) });
+      const report = await runSeed(seed, { attempts: true, scenes: 0, adjust: faultsFor(10_000) });
       assert.equal(
         report.violation?.text,
         undefined,

@@ -111,6 +111,19 @@ suite("SimulatedClock", () => {
 });
 
 suite("ProcessClock", () => {
+  test("a suspension shows only on the wall clock, and delays timers by its length", () => {
+    const time = new SimulatedClock();
+    const clock = new ProcessClock(time);
+    const wallMs = clock.wallMs();
+    const seen: number[][] = [];
+    clock.after(300, () => seen.push([clock.monotonicMs(), clock.wallMs() - wallMs]));
+    time.advance(100);
+    assert.ok(clock.maybeSuspend(5_000));
+    clock.resume();
+    time.advance(10_000);
+    assert.deepEqual(seen, [[300, 5_300]]);
+  });
+
   test("a paused process runs nothing, and runs all pending tasks in order when resumed", () => {
     const time = new SimulatedClock();
     const clock = new ProcessClock(time);
