@@ -139,10 +139,8 @@ async function runSwarm(
     if (handled === undefined) undecided = await play(cluster, workload, backups);
     else await handled.play();
     const scenes = options.scenes ?? own?.scenes ?? 0;
-    if (scenes > 0) {
-      const isAlone = swarm.hosts === 1;
-      await new LivingDrills(cluster, new SeededRandom(random.u32()), { isAlone }).play(scenes);
-    }
+    if (scenes > 0)
+      await new LivingDrills(cluster, new SeededRandom(random.u32()), "raft").play(scenes);
   } catch (error) {
     violation = describe(error);
     trace.say("fault", violation.partition, `violation: ${violation.text}`);

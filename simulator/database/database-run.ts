@@ -94,7 +94,7 @@ async function play(
   await until(cluster, "a node with an empty disk has the same state", () => isConverged(cluster));
   await requireValues(world);
   await until(cluster, "the database has compacted its values", () => isCompacted(cluster));
-  await new LivingDrills(cluster, cluster.random, { isAlone: false }).play(2);
+  await new LivingDrills(cluster, cluster.random, "database").play(2);
   return undecided;
 }
 

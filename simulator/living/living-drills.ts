@@ -56,27 +56,32 @@ export class LivingDrills {
   readonly #random: Random;
   readonly #network: ClientNetwork;
   readonly #operator: Truba;
-  /** Set if workers may also run on the node's machine. */
+  readonly #places: Scene["place"][] = ["network"];
   readonly #socket: DirectorySocket | undefined;
 
-  /** `isAlone`: the first node has no peers and no database, so nobody misses it when it stalls. */
-  constructor(world: DrillWorld, random: Random, { isAlone }: { readonly isAlone: boolean }) {
+  constructor(world: DrillWorld, random: Random, engine: "raft" | "database") {
     this.#world = world;
     this.#random = random;
     this.#network = new ClientNetwork(world, random);
     this.#network.openPorts();
     this.#operator = this.#network.client("operator", world.time);
-    if (isAlone) this.#socket = new DirectorySocket(world.time, random, this.#host);
+    if (engine === "database") this.#places.push("instance");
+    // Nobody misses a single node when it stalls together with its workers.
+    else if (world.hosts.length === 1) {
+      this.#socket = new DirectorySocket(world.time, random, this.#host(0));
+      this.#places.push("directory", "directory", "embedded");
+    }
   }
 
   /** Throws Violation. */
   play(scenesCount: number): Promise<void> {
     const world = this.#world;
-    const places: Scene["place"][] = ["network"];
-    if (this.#socket !== undefined) places.push("directory", "directory", "embedded");
     const playAll = async (): Promise<void> => {
-      for (let number = 0; number < scenesCount; number++)
-        await this.#play(drawScene(this.#random, `scene${number}`, pick(this.#random, places)));
+      for (let number = 0; number < scenesCount; number++) {
+        const place = pick(this.#random, this.#places);
+        const hostsCount = world.hosts.length;
+        await this.#play(drawScene(this.#random, { name: `scene${number}`, place, hostsCount }));
+      }
       await this.#operator.close();
     };
     return withFixedStacks(async () => {
@@ -93,8 +98,8 @@ export class LivingDrills {
     });
   }
 
-  get #host() {
-    const { node, clock } = must(this.#world.machines[0]);
+  #host(number: number) {
+    const { node, clock } = must(this.#world.machines[number]);
     return { node: must(node), clock: must(clock) };
   }
 
@@ -161,12 +166,14 @@ export class LivingDrills {
     const { scene, runs } = stage;
     const name = `${scene.name}-worker${number}`;
     const isOwner = scene.hasOwner && number === scene.workersCount - 1;
+    const embeds = scene.place === "embedded" || scene.place === "instance";
+    const host = this.#host(scene.place === "instance" ? number : 0);
     const clock =
-      scene.place === "embedded" || isOwner
-        ? this.#host.clock
-        : new HostClock(time, { wallOffsetMs: 0, onTask() {} });
+      embeds || isOwner ? host.clock : new HostClock(time, { wallOffsetMs: 0, onTask() {} });
     const random = new SeededRandom(this.#random.u32());
-    const channel = this.#channel(scene, name, clock, random);
+    const channel = embeds
+      ? new LocalChannel(host.node, clock, () => Promise.resolve())
+      : this.#networkOf(scene).channel(name, clock, random);
     onBegin(channel, (id) => {
       stage.begun.add(id);
       if (number === 0) stage.firstBegin.resolve();
@@ -201,9 +208,8 @@ export class LivingDrills {
     return { name, clock, db, worker };
   }
 
-  #channel({ place }: Scene, name: string, clock: HostClock, random: Random): Channel {
-    if (place === "embedded") return new LocalChannel(this.#host.node, clock, async () => {});
-    return (place === "network" ? this.#network : must(this.#socket)).channel(name, clock, random);
+  #networkOf({ place }: Scene): ClientNetwork | DirectorySocket {
+    return place === "network" ? this.#network : must(this.#socket);
   }
 
   async #disturb(stage: Stage, processes: readonly WorkerProcess[]): Promise<void> {
@@ -225,7 +231,7 @@ export class LivingDrills {
     if (fault === "kill") return this.#kill(first, scene);
     const sleepers = new Set([first.clock]);
     if (fault === "sleep" && place !== "network")
-      for (const { clock } of [...processes, this.#host]) sleepers.add(clock);
+      for (const { clock } of [...processes, this.#host(0)]) sleepers.add(clock);
     // Some systems stop the monotonic clock in a sleep, and others do not.
     const stopsClock = fault === "sleep" && chance(this.#random, 0.5);
     for (const clock of sleepers)
@@ -259,8 +265,8 @@ export class LivingDrills {
     }
   }
 
-  #kill(process: WorkerProcess, { place }: Scene): void {
-    (place === "network" ? this.#network : must(this.#socket)).host(process.name).kill();
+  #kill(process: WorkerProcess, scene: Scene): void {
+    this.#networkOf(scene).host(process.name).kill();
     process.clock.kill();
     process.wasKilled = true;
   }

@@ -1,6 +1,6 @@
 /** Judges a scene by what its handlers saw, and by how its jobs ended. */
 import { limits } from "../../src/base/limits.ts";
-import { type Job, type JobEnd, type Scene, isStall } from "./scene.ts";
+import { type Job, type JobEnd, type Scene, isLocal, isStall } from "./scene.ts";
 
 /** One call of a handler. Times are those of the simulation. */
 export interface Run {
@@ -39,10 +39,10 @@ export function brokenRule(story: SceneStory): string | undefined {
 
 /** Whether nothing in the scene may take work from a worker that has begun it. */
 function mustRunOnce(scene: Scene): boolean {
-  const { fault, place, workersCount, attempts } = scene;
+  const { fault, workersCount, attempts } = scene;
   if (!isStall(scene)) return fault === "cuts";
   // A late result counts, unless another worker has got the work, or it has become dead.
-  return place !== "network" || (workersCount === 1 && attempts > 1);
+  return isLocal(scene) || (workersCount === 1 && attempts > 1);
 }
 
 function wrongEnd({ scene }: SceneStory, { runs, end, wasBegun }: JobStory): string | undefined {
@@ -54,7 +54,7 @@ function wrongEnd({ scene }: SceneStory, { runs, end, wasBegun }: JobStory): str
     return "is dead without the reason";
   if (runs.length > 0) return mustRunOnce(scene) ? "is dead, and its worker lives" : undefined;
   // The node cannot know whether a worker that it has lost after a `begin` got to the handler.
-  const mayLoseBegun = scene.fault === "kill" || (scene.place === "network" && isStall(scene));
+  const mayLoseBegun = scene.fault === "kill" || (!isLocal(scene) && isStall(scene));
   return wasBegun && mayLoseBegun ? undefined : "is dead, and no handler has seen it";
 }
 
@@ -69,7 +69,9 @@ function wrongRepeat(story: SceneStory, { job, runs }: JobStory): string | undef
   if (mustRunOnce(scene)) return "has started twice";
   if (scene.fault === "block") {
     const doublings = Math.ceil(Math.log2((blockersCount(scene) * scene.stallMs) / scene.leaseMs));
-    return job.blocks && runs.length > doublings + 1 ? "needs too many leases" : undefined;
+    // An instance is declared dead at its first long block, which doubles no lease.
+    const deaths = scene.place === "instance" ? scene.workersCount : 0;
+    return job.blocks && runs.length > doublings + deaths + 1 ? "needs too many leases" : undefined;
   }
   if (scene.fault === "timeout" && job.blocks) {
     if (second.fromMs < first.fromMs + (scene.timeoutMs ?? 0)) return "returns before its timeout";

@@ -6,7 +6,8 @@ export interface Scene {
   /** Of its queue, session kind or workflow. */
   readonly name: string;
   readonly kind: "tasks" | "batches" | "sessions" | "steps";
-  readonly place: "network" | "directory" | "embedded";
+  /** An `instance` embeds one of the nodes that share a database. */
+  readonly place: "network" | "directory" | "embedded" | "instance";
   /**
    * - `cuts`: connections break, for less than the grace and the lease.
    * - `block`: the handlers of some jobs block their process for longer than the lease, each time.
@@ -49,20 +50,34 @@ const faults = {
   network: ["cuts", "cuts", "block", "block", "block", "sleep", "stop", "close", "kill"],
   directory: ["block", "block", "block", "timeout", "sleep", "pause", "stop", "close", "kill"],
   embedded: ["block", "block", "sleep", "stop", "close"],
+  instance: ["block"],
 } as const;
 
 /**
  * In leases. Over a network none is near a power of two, where a block would end together with a
  * doubled lease. In a directory, one leaves a delivery only just enough time to start.
  */
-const stallFactors = { network: [1.5, 3, 5], directory: [0.995, 1.5, 3, 5], embedded: [0.995, 3] };
+const stallFactors = {
+  network: [1.5, 3, 5],
+  directory: [0.995, 1.5, 3, 5],
+  embedded: [0.995, 3],
+  instance: [1.5, 3, 5],
+};
 
 /** Whether the worker stands still, and keeps its right to its work. */
 export function isStall({ fault }: Pick<Scene, "fault">): boolean {
   return fault === "block" || fault === "sleep" || fault === "pause";
 }
 
-export function drawScene(random: Random, name: string, place: Scene["place"]): Scene {
+/** Whether the node runs on the workers' machine, and no other node can take their work. */
+export function isLocal({ place }: Scene): boolean {
+  return place === "directory" || place === "embedded";
+}
+
+export function drawScene(
+  random: Random,
+  { name, place, hostsCount }: Pick<Scene, "name" | "place"> & { readonly hostsCount: number },
+): Scene {
   const kind = pick(random, ["tasks", "tasks", "batches", "sessions", "steps"] as const);
   const fault = pick<Scene["fault"]>(random, faults[place]);
   const stalls = isStall({ fault });
@@ -87,7 +102,10 @@ export function drawScene(random: Random, name: string, place: Scene["place"]): 
     place,
     fault,
     stallMs: leaseMs * (fault === "timeout" ? 5 : pick(random, stallFactors[place])),
-    workersCount: pick(random, needsSuccessor ? [2] : [1, 1, 2, 3]),
+    workersCount: Math.min(
+      pick(random, needsSuccessor ? [2] : [1, 1, 2, 3]),
+      place === "instance" ? hostsCount : Infinity,
+    ),
     hasOwner: place === "directory" && fault !== "timeout" && chance(random, 0.4),
     hasBacklog: chance(random, 0.5),
     concurrency: pick(random, [1, 3]),
