@@ -22,6 +22,8 @@ export interface Job {
   isDone: boolean;
   /** The highest attempt that was posted. */
   attempt?: number;
+  /** How often a handler has begun to work on it. */
+  startsCount: number;
 }
 
 export function isPoison({ nature }: Job): boolean {
@@ -64,6 +66,7 @@ export class AttemptsHandler {
   /** Runs a job as a library worker would. Outages do not affect workers. */
   async work(clock: Clock, text: string): Promise<void> {
     const job = this.jobOf(text);
+    job.startsCount++;
     await new Promise<void>((resolve) => clock.after(this.#workMs(job), resolve));
     if (isPoison(job)) throw new Error(`job ${job.id} is poison`);
     job.isDone = true;
@@ -80,6 +83,7 @@ export class AttemptsHandler {
         job.attempt = Math.max(job.attempt ?? 0, attempt);
         if (outcome === "hangs") return;
         const isWork = outcome !== "refused" && outcome.status === 200;
+        if (isWork) job.startsCount++;
         clock.after(isWork ? this.#workMs(job) : 2, () => {
           job.isDone ||= isWork;
           if (outcome !== "refused") resolve({ ...outcome, body: Buffer.from('{"delete":true}') });

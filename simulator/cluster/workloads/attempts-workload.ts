@@ -6,6 +6,7 @@
  *   A1  work that never failed is never dead, and an HTTP handler gets it as attempt 1
  *   A2  poison work ends dead, with a reason
  *   A3  good work keeps making progress
+ *   A4  work with one attempt starts once; if a stop interrupts it, it is dead in spite of A1
  */
 import { text as asText } from "../../../src/client/definitions.ts";
 import { must } from "../../../src/base/assert.ts";
@@ -20,6 +21,7 @@ import { kindDefaults } from "../../../src/machines/sessions/kinds.ts";
 import { LocalChannel } from "../../../src/node/local-channel.ts";
 import type { Node } from "../../../src/node/node.ts";
 import type { Partition } from "../../../src/partition/partition.ts";
+import { workerStopped } from "../../../src/protocol/reason.ts";
 import { pick } from "../../draws.ts";
 import {
   AttemptsHandler,
@@ -102,10 +104,20 @@ export class AttemptsWorkload {
 
   #check(calmAtMs: number): void {
     const nowMs = this.#cluster.time.monotonicMs();
+    const hasOneAttempt = this.#cluster.swarm.kinds[0]?.maxRepeats === 1;
+    const repeated = hasOneAttempt && this.#handler.jobs.find(({ startsCount }) => startsCount > 1);
+    if (repeated) throw violation("A4", repeated, "has one attempt, and has started twice");
     for (const { node } of this.#cluster.machines)
       for (const partition of node?.partitions ?? []) findDead(partition, this.#dead);
     for (const { text, reason } of this.#dead.splice(0)) {
       const job = this.#handler.jobOf(text);
+      if (hasOneAttempt && reason === workerStopped) {
+        // A post may be interrupted before its answer shows that the handler has rejected it.
+        if (job.startsCount === 0 && job.attempt === undefined)
+          throw violation("A4", job, "is dead after a stop, and no handler has seen it");
+        this.#open.delete(job);
+        continue;
+      }
       if (!isPoison(job)) throw violation("A1", job, `never failed, and is dead: ${reason}`);
       // A job already suspected for its own 503 may hit an outage before the breaker opens.
       const metOutage = job.nature === "unavailable" && /answered (410|502)/.test(reason ?? "");
@@ -156,7 +168,7 @@ export class AttemptsWorkload {
   ): Promise<void> {
     const { jobs } = this.#handler;
     const { time, swarm, trace } = this.#cluster;
-    const job = { id: jobs.length, nature, enteredMs: time.monotonicMs(), isDone: false };
+    const job = { id: jobs.length, nature, enteredMs: time.monotonicMs(), isDone: false, startsCount: 0 };
     jobs.push(job);
     trace.say("client", -1, `job ${job.id}, ${nature}: ${isTask ? "queue" : "kind"} ${name}`);
     const data = Buffer.from(String(job.id));
