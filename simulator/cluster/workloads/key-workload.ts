@@ -1,6 +1,7 @@
 /** Load on queues whose tasks have keys. Few keys are used, so most pushes meet an earlier task. */
 import { limits } from "../../../src/base/limits.ts";
 import { type Random, chance, randomBelow } from "../../../src/base/random.ts";
+import type { Partition } from "../../../src/partition/partition.ts";
 import type { PushFields } from "../../../src/protocol/push-rules.ts";
 import type { AnyRequest, Lease } from "../../../src/protocol/verbs/requests.ts";
 import { pick } from "../../draws.ts";
@@ -8,6 +9,7 @@ import { checkKeys } from "../checkers/key-checks.ts";
 import type { CheckReport, EndState, MachineWorkload } from "./machine-workload.ts";
 import type { Request } from "./request.ts";
 import type { StateBook } from "./state-book.ts";
+import { StateLook } from "./state-look.ts";
 import type { StatePlan } from "./state-request.ts";
 
 interface KeyedQueue {
@@ -19,7 +21,7 @@ interface KeyedQueue {
 }
 
 const leaseMs = 1_000;
-/** Longer than any lease or delay, so a queue that stays silent for this long is drained. */
+/** Longer than any delay, so a queue without leases that stays silent for this long is drained. */
 const drainedMs = 3_000;
 /** Shorter than a client's timeout. */
 const drainWaitMs = 100;
@@ -79,11 +81,14 @@ export class KeyWorkload implements MachineWorkload {
       const request = this.#request(played, { client: 0, steps: [step], detached: true });
       perform(request, () => {
         silentMs = step.verb === "queue.pop" && held.length === 0 ? silentMs + drainWaitMs : 0;
-        if (silentMs >= drainedMs) {
-          left.pop();
-          silentMs = 0;
-        }
-        work();
+        if (silentMs < drainedMs) return work();
+        silentMs = 0;
+        // A pop without an answer may hold a lease that several expiries have doubled.
+        const look = new StateLook(played.partition, (partition) => openCount(partition, queue));
+        perform(look, () => {
+          if (look.found === 0) left.pop();
+          work();
+        });
       });
     };
     work();
@@ -106,6 +111,11 @@ export class KeyWorkload implements MachineWorkload {
         for (const { task, lease } of outcome.tasks) played.held.push({ task, lease });
     });
   }
+}
+
+/** The leased tasks, and those that a pop would get, since a lease may just have ended. */
+function openCount({ stack: { queues } }: Partition, queue: string): number {
+  return queues.leasedCount(queue) + queues.readyCount(queue);
 }
 
 function stepOf({ queue, held, isCreated }: KeyedQueue, random: Random): AnyRequest {
