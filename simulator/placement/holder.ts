@@ -6,11 +6,11 @@
 import { must } from "../../src/base/assert.ts";
 import { TrubaError } from "../../src/base/errors.ts";
 import { chance } from "../../src/base/random.ts";
-import type { AnyRequest } from "../../src/protocol/verbs/requests.ts";
 import { Violation } from "../cluster/violation.ts";
 import { pick } from "../draws.ts";
 import type { MemberHost } from "../members/member-host.ts";
 import { type Connection, recoveryMs } from "./connection.ts";
+import { type HeldWork, heldTask, isHeld } from "./held-work.ts";
 import type { PlacementChecks } from "./placement-checks.ts";
 import type { PlacementPort } from "./placement-port.ts";
 import { type Scene, foreverMs, kindOf } from "./placement-shape.ts";
@@ -21,8 +21,7 @@ export const heldKind = kindOf("held", 22, foreverMs);
 interface Holding {
   readonly connection: Connection;
   readonly partition: number;
-  /** A request that succeeds while the task or session is held. */
-  readonly check: AnyRequest;
+  readonly work: HeldWork;
   /** The partition's voters when it was last found held. */
   voters: string;
   /** Its node may have been declared dead since the connection began. */
@@ -88,33 +87,31 @@ export class Holder extends Probe {
     const forwarded = connection.node.routes.filter(({ local }) => local === undefined);
     const prefersForwarded = forwarded.length > 0 && chance(this.random, 0.7);
     const partition = pick(this.random, prefersForwarded ? forwarded : connection.node.routes).id;
-    const check = await this.#hold(connection, must(tags[partition]));
-    if (check === undefined) return connection.close();
+    const work = await this.#hold(connection, must(tags[partition]));
+    if (work === undefined) return connection.close();
     const voters = this.#votersOf({ partition });
-    const holding = { connection, partition, check, doubt, voters };
+    const holding = { connection, partition, work, doubt, voters };
     const held: Holding = { ...holding, endedAtMs: Infinity, isChecking: false };
     connection.onEnd(() => (held.endedAtMs = world.time.monotonicMs()));
     this.#holdings.add(held);
     world.trace.say("client", partition, `${nameOf(held)} begins`);
   }
 
-  async #hold(connection: Connection, tag: string): Promise<AnyRequest | undefined> {
+  async #hold(connection: Connection, tag: string): Promise<HeldWork | undefined> {
     if (chance(this.random, 0.4)) {
-      const request = await connection.call("session.new", { kind: heldKind.name, tag });
-      return request instanceof TrubaError ? undefined : { verb: "session.touch", request };
+      const handle = await connection.call("session.new", { kind: heldKind.name, tag });
+      return handle instanceof TrubaError ? undefined : handle;
     }
     const queue = `{${tag}}held`;
     void connection.call("queue.push", { queue, payload: Buffer.from("held") });
     const answer = await connection.call("queue.pop", { queue });
     const [first] = answer instanceof TrubaError ? [] : answer.tasks;
-    if (first === undefined) return undefined;
-    const leases = [{ task: first.task, lease: first.lease }];
-    return { verb: "queue.check", request: { queue, leases } };
+    return first && heldTask(queue, first);
   }
 
   async #check(holding: Holding): Promise<void> {
     const { world, outages, counts } = this.scene;
-    const { connection, partition, check, doubt } = holding;
+    const { connection, partition, work, doubt } = holding;
     const fail = (text: string): void =>
       world.violate(new Violation(partition, `Placement: ${nameOf(holding)} ${text}`));
     const endedMs = world.time.monotonicMs() - holding.endedAtMs;
@@ -122,17 +119,16 @@ export class Holder extends Probe {
     const voters = this.#votersOf(holding);
     holding.isChecking = true;
     const other = await this.connect();
-    const expected = ["LEASELOST", "FENCED"] as const;
-    const answer = await other.call(check.verb, check.request, { expected });
+    const holds = await isHeld(other, work);
     other.close();
     holding.isChecking = false;
-    if (!(answer instanceof TrubaError)) {
+    if (holds === true) {
       if (isOverdue) fail(`still exists ${Math.round(endedMs)} ms after its connection has ended`);
       if (connection.isOpen && voters !== holding.voters) counts.leasesAcrossMoves++;
       holding.voters = voters;
       // Reconnect to clear the suspicion, and at random to check that closing releases the work.
       if (doubt.isSuspected || chance(this.random, 0.1)) connection.close();
-    } else if (expected.some((code) => code === answer.code) && this.#holdings.delete(holding)) {
+    } else if (holds === false && this.#holdings.delete(holding)) {
       const isExcused = !connection.isOpen || connection.host.isStopping || doubt.isSuspected;
       if (!isExcused) fail("has ended, although its node was reachable");
       if (connection.state === "died") counts.leasesOfDeadGateways++;
@@ -145,6 +141,6 @@ export class Holder extends Probe {
   }
 }
 
-function nameOf({ connection, check }: Holding): string {
-  return `the hold of a client of ${connection.host.name} on ${JSON.stringify(check.request)}`;
+function nameOf({ connection, work }: Holding): string {
+  return `the hold of a client of ${connection.host.name} on ${JSON.stringify(work)}`;
 }

@@ -3,6 +3,7 @@
  * connection ends. The work must stay its own for the grace period after each reclaim, and beyond
  * that while its node is reachable. Work that it leaves reserved must be released in the end.
  */
+import { must } from "../../src/base/assert.ts";
 import { TrubaError } from "../../src/base/errors.ts";
 import { limits } from "../../src/base/limits.ts";
 import { chance, randomBelow } from "../../src/base/random.ts";
@@ -10,6 +11,7 @@ import type { AnyRequest } from "../../src/protocol/verbs/requests.ts";
 import { Violation } from "../cluster/violation.ts";
 import { pick } from "../draws.ts";
 import { Connection } from "./connection.ts";
+import { type HeldWork, heldTask, isHeld } from "./held-work.ts";
 import type { PlacementPort } from "./placement-port.ts";
 import { type Scene, foreverMs, kindOf } from "./placement-shape.ts";
 import { Probe } from "./probe.ts";
@@ -19,8 +21,7 @@ export const reclaimedKind = kindOf("reclaimed", 24, foreverMs);
 const expected = ["LEASELOST", "FENCED"] as const;
 
 interface Holding {
-  /** Succeeds while the work is held or reserved. */
-  readonly check: AnyRequest;
+  readonly work: HeldWork;
   readonly reclaim: AnyRequest;
   connection: Connection;
   /** When the request was sent that made the connection its holder. */
@@ -71,7 +72,9 @@ export class Reclaimer extends Probe {
     await this.pause(randomBelow(this.random, 1_000));
     if (holding === undefined) return;
     if (chance(this.random, this.#leaveChance)) holding.connection.leave();
-    const isLost = await (holding.connection.isOpen ? this.#isLost(holding) : this.#move(holding));
+    // A reclaim would resume work that was released too early, so look first.
+    const isLost =
+      (await this.#isLost(holding)) || (!holding.connection.isOpen && (await this.#move(holding)));
     if (!isLost) return;
     this.#judgeLoss(holding);
     holding.connection.close();
@@ -98,14 +101,14 @@ export class Reclaimer extends Probe {
     return holding;
   }
 
-  async #hold(connection: Connection): Promise<Pick<Holding, "check" | "reclaim"> | undefined> {
+  async #hold(connection: Connection): Promise<Pick<Holding, "work" | "reclaim"> | undefined> {
     const queue = this.#queue;
     if (queue === undefined) {
       const tag = pick(this.random, this.scene.tags);
       const request = await connection.call("session.new", { kind: reclaimedKind.name, tag });
       if (request instanceof TrubaError) return undefined;
       return {
-        check: { verb: "session.touch", request },
+        work: request,
         reclaim: { verb: "session.reclaim", request },
       };
     }
@@ -113,13 +116,16 @@ export class Reclaimer extends Probe {
     const answer = await connection.call("queue.pop", { queue });
     if (answer instanceof TrubaError || answer.tasks.length === 0) return undefined;
     const request = { queue, leases: answer.tasks.map(({ task, lease }) => ({ task, lease })) };
-    return { check: { verb: "queue.check", request }, reclaim: { verb: "queue.reclaim", request } };
+    return {
+      work: heldTask(queue, must(answer.tasks[0])),
+      reclaim: { verb: "queue.reclaim", request },
+    };
   }
 
   #attach(holding: Holding, connection: Connection, sinceMs: number): void {
     Object.assign(holding, { connection, sinceMs, reservedMs: Infinity });
     connection.onEnd(() => (holding.reservedMs = this.#nowMs));
-    const text = `${JSON.stringify(holding.check.request)} is held at ${connection.host.name}`;
+    const text = `${JSON.stringify(holding.work)} is held at ${connection.host.name}`;
     this.scene.world.trace.say("client", -1, text);
   }
 
@@ -139,19 +145,19 @@ export class Reclaimer extends Probe {
     return isLoss(answer);
   }
 
-  async #isLost({ check }: Holding): Promise<boolean> {
+  async #isLost({ work }: Holding): Promise<boolean> {
     const other = await this.connect();
-    const answer = await other.call(check.verb, check.request, { expected });
+    const holds = await isHeld(other, work);
     other.close();
-    return isLoss(answer);
+    return holds === false;
   }
 
-  #judgeLoss({ check, connection, sinceMs, reservedMs, hasStrayReclaim }: Holding): void {
+  #judgeLoss({ work, connection, sinceMs, reservedMs, hasStrayReclaim }: Holding): void {
     const suspectedMs = this.#suspectedAtMs.get(connection.host.number) ?? -Infinity;
     const isInDoubt = hasStrayReclaim || suspectedMs > sinceMs - 1_000;
     if (this.#nowMs - (isInDoubt ? sinceMs : reservedMs) >= limits.reclaimGraceMs) return;
-    const work = JSON.stringify(check.request);
-    throw new Violation(-1, `Q28: ${work} was taken from its worker without the grace period`);
+    const name = JSON.stringify(work);
+    throw new Violation(-1, `Q28: ${name} was taken from its worker without the grace period`);
   }
 }
 

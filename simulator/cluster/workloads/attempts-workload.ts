@@ -168,7 +168,13 @@ export class AttemptsWorkload {
   ): Promise<void> {
     const { jobs } = this.#handler;
     const { time, swarm, trace } = this.#cluster;
-    const job = { id: jobs.length, nature, enteredMs: time.monotonicMs(), isDone: false, startsCount: 0 };
+    const job = {
+      id: jobs.length,
+      nature,
+      enteredMs: time.monotonicMs(),
+      isDone: false,
+      startsCount: 0,
+    };
     jobs.push(job);
     trace.say("client", -1, `job ${job.id}, ${nature}: ${isTask ? "queue" : "kind"} ${name}`);
     const data = Buffer.from(String(job.id));
