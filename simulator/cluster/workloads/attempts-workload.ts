@@ -100,6 +100,8 @@ export class AttemptsWorkload {
       if (oldest === undefined && !this.#isInjectingFaults) break;
     }
     this.#hasEnded = true;
+    // The last restart may still be going on.
+    await cluster.pass(15_000);
   }
 
   #check(calmAtMs: number): void {
@@ -108,7 +110,8 @@ export class AttemptsWorkload {
     const repeated = hasOneAttempt && this.#handler.jobs.find(({ startsCount }) => startsCount > 1);
     if (repeated) throw violation("A4", repeated, "has one attempt, and has started twice");
     for (const { node } of this.#cluster.machines)
-      for (const partition of node?.partitions ?? []) findDead(partition, this.#dead);
+      for (const partition of node?.partitions ?? [])
+        if (partition.hasState) findDead(partition, this.#dead);
     for (const { text, reason } of this.#dead.splice(0)) {
       const job = this.#handler.jobOf(text);
       if (hasOneAttempt && reason === workerStopped) {
