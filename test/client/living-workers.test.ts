@@ -36,7 +36,18 @@ async function processOn(world: SpreadWorld, host: string) {
     network.kill();
     clock.kill();
   };
-  return { db, clock, block, kill };
+  /** Acts once, right after the next request with one of these verbs has left. */
+  const afterSending = (verbs: readonly string[], act: () => unknown): void => {
+    const call = channel.call.bind(channel);
+    channel.call = (verb, request, how) => {
+      if (verbs.includes(verb)) {
+        channel.call = call;
+        world.clock.after(0, act);
+      }
+      return call(verb, request, how);
+    };
+  };
+  return { db, clock, block, kill, afterSending };
 }
 
 function startWork(world: SpreadWorld, db: Truba, tags = ["a"]) {
@@ -245,4 +256,82 @@ suite("a task that no handler has seen", () => {
       await world.pass(15_000);
       assert.equal(starts, 0);
     }));
+});
+
+suite("work that has waited through a stall of its process", () => {
+  for (const [kind, blockMs] of [
+    ["session", 50_000],
+    ["task", 29_900],
+  ] as const)
+    test(`starts once: a ${kind} that was on its way for ${blockMs} ms`, () =>
+      onServer(async (world) => {
+        const [worker, other] = [await processOn(world, "worker"), await processOn(world, "other")];
+        await other.db.sessions("orders").create();
+        let starts = 0;
+        const work = ({ db, block }: typeof worker): void => {
+          const handle = () => (starts++, block(1_000));
+          if (kind === "task") db.queue("default").work(quiet, handle);
+          else db.sessions("orders").handle(quiet, () => handle().then(() => ({ delete: true })));
+        };
+        work(worker);
+        await world.pass(100);
+        void worker.block(blockMs);
+        if (kind === "task") await other.db.queue("default").push("a");
+        else await other.db.sessions("orders").start("a", { after: 0 });
+        await world.pass(2_000);
+        work(other);
+        await world.pass(100_000);
+        assert.equal(starts, 1);
+      }));
+
+  test("does not start on a renewal whose response has waited too", () =>
+    onServer(async (world) => {
+      const { db, block, afterSending } = await processOn(world, "worker");
+      const other = (await processOn(world, "other")).db.queue("once", { maxDeliveries: 1 });
+      await other.create();
+      await other.push("a");
+      let starts = 0;
+      afterSending(["queue.extend"], () => block(40_000));
+      db.queue("once").workBatches(quiet, () => {
+        starts++;
+      });
+      await world.pass(50_000);
+      assert.deepEqual([starts, (await other.count()).dead], [0, 1]);
+    }));
+
+  test("is renewed again at once if a second stall has followed its renewal", () =>
+    onServer(async (world) => {
+      const { db, block, afterSending } = await processOn(world, "worker");
+      await db.queue("default").push("a");
+      let starts = 0;
+      db.queue("default").work({ ...quiet, concurrency: 4 }, () => {
+        starts++;
+        return new Promise(() => {});
+      });
+      await world.pass(100);
+      afterSending(["queue.extend"], () => block(100_000));
+      await block(40_000);
+      await world.pass(110_000);
+      assert.equal(starts, 1);
+    }));
+});
+
+suite("an only attempt whose start is being confirmed", () => {
+  for (const kind of ["task", "session"])
+    test(`Q104: a ${kind} survives the close of its database`, () =>
+      onServer(async (world) => {
+        const { db, afterSending } = await processOn(world, "worker");
+        const { db: other } = await processOn(world, "other");
+        const jobs = other.queue("once", { maxDeliveries: 1 });
+        const orders = other.sessions("orders", { repeats: 1 });
+        await Promise.all([jobs.create(), orders.create()]);
+        afterSending(["queue.extend", "session.touch"], () => db.close());
+        if (kind === "task") db.queue("once").work(quiet, () => assert.fail("it has started"));
+        else db.sessions("orders").handle(quiet, () => assert.fail("it has started"));
+        const id =
+          kind === "task" ? (await jobs.push("a")).task : await orders.start("a", { after: 0 });
+        await world.pass(20_000);
+        const found = await (typeof id === "number" ? jobs.task(id) : orders.get(id));
+        assert.equal(found?.state, kind === "task" ? "waiting" : "stored");
+      }));
 });

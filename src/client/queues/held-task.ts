@@ -89,6 +89,8 @@ export class HeldTask implements Placed {
   awaitsTurn = false;
   /** True until the node knows that it begins. A loss then uses no attempt. */
   awaitsBegin: boolean;
+  /** True once `begin` was sent for it, so that a loss uses its last attempt. */
+  hasBegun = false;
   /** Whether the application has got it. */
   wasSeen: boolean;
   /** When its handler times out, by the monotonic clock. Only kept in a shared directory. */

@@ -95,8 +95,10 @@ export class LeaseKeeper {
   }
 
   /** Whether the task or its lease has expired by estimated log time, so that it must not start. */
-  hasExpired({ leaseEndsAtMs, expiresAtMs = Infinity }: HeldTask): boolean {
-    return Math.min(leaseEndsAtMs, expiresAtMs) <= this.caller.channel.serverNowMs();
+  hasExpired({ leaseEndsAtMs, leaseMs, expiresAtMs = Infinity }: HeldTask): boolean {
+    // The first renewal needs some time, whether this process or a directory's owner sends it.
+    const lastStartMs = Math.min(leaseEndsAtMs - leaseMs / 4, expiresAtMs);
+    return lastStartMs <= this.caller.channel.serverNowMs();
   }
 
   /** Call when log time has jumped. */
@@ -122,8 +124,12 @@ export class LeaseKeeper {
       held.leaseEndsAtMs - channel.serverNowMs() < held.leaseMs / 2;
     if (!held.awaitsBegin && !isExpiring) return undefined;
     held.awaitsBegin = false;
+    held.hasBegun = true;
+    this.#nameRunning([held]);
+    // The response may wait through another stall.
+    held.receivedMs = clock.monotonicMs();
     return this.#batches.begin(held).then(
-      () => void (held.receivedMs = clock.monotonicMs()),
+      () => {},
       () => {
         if (held.fate === "held") this.refuse(held);
       },
@@ -202,7 +208,9 @@ export class LeaseKeeper {
     const hasConnection = this.caller.channel.onLoss !== undefined;
     this.#isClosing = true;
     for (const held of this.#held) {
-      if (held.waitsForSpace) this.refuse(held);
+      // The node would take a task that has begun for one that was interrupted.
+      const isUnseen = held.hasBegun && !held.wasSeen && held.fate === "held";
+      if (held.waitsForSpace || isUnseen) this.refuse(held);
       if (held.fate !== "held") continue;
       if (held.unstored !== undefined) this.#drop(held, deadBy(held.unstored.error));
       else if (held.use === "abandoned" || (held.holder === undefined && hasConnection))
@@ -489,7 +497,7 @@ export class LeaseKeeper {
     const { nameRunning } = caller.channel;
     if (nameRunning === undefined) return;
     for (const held of tasks) {
-      if (!held.wasSeen || !isKept(held)) continue;
+      if (!(held.wasSeen || held.hasBegun) || !isKept(held)) continue;
       const { task, lease, leaseMs, timesOutAtMs } = held;
       const timeoutMs = held.waitsForSpace ? undefined : timeLeftMs(caller.clock, timesOutAtMs);
       nameRunning({ queue, task, lease, leaseMs, timeoutMs });

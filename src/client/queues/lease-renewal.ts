@@ -145,8 +145,14 @@ export class LeaseRenewal {
   #renew(held: HeldTask): void {
     if (held.fate !== "held" && !held.waitsForSpace) return;
     held.beginRenewal();
-    const ended = (): void => held.endRenewal();
-    this.#actions.extend(held).then(ended, ended);
+    const { clock } = this.#caller;
+    const sentMs = clock.monotonicMs();
+    const renewed = (): void => {
+      held.endRenewal();
+      // The response has waited through a stall, and the node delivers again before the next check.
+      if (isKept(held) && clock.monotonicMs() - sentMs >= held.leaseMs) this.#renew(held);
+    };
+    this.#actions.extend(held).then(renewed, () => held.endRenewal());
   }
 }
 

@@ -172,6 +172,7 @@ export class Handling<In, Out = In> extends SessionPool<Session<never, unknown>>
 
   /** Calls the handler once and applies the operation that it returns. */
   async #step(session: Session<In, Out>, held: HeldSession, attempt: Attempt): Promise<void> {
+    for (let wait; (wait = this.#parts.keeper.confirmStart(held));) await wait;
     this.#running.add(held);
     this.#parts.keeper.startHandler(held, this.timeoutMs);
     const next = await attempt

@@ -43,6 +43,8 @@ export class HeldSession implements SessionHandle {
   readonly isRun: boolean;
   /** It must not start twice, so an interrupted delivery counts. */
   readonly runsOnce: boolean;
+  /** A log time at which it was certainly held. A response may have waited through a stall. */
+  confirmedAtMs: number;
   /** When its running code times out, by the monotonic clock. Set once it is named to the node. */
   timesOutAtMs: number | undefined;
   onSignal: ((signal: WaitingSignal) => void) | undefined;
@@ -78,7 +80,7 @@ export class HeldSession implements SessionHandle {
     this.isRun = handle.run !== undefined;
     this.runsOnce = handle.once === true;
     this.touchEveryMs = options.touchEveryMs;
-    this.#lastHeartbeatMs = nowMs;
+    this.#lastHeartbeatMs = this.confirmedAtMs = nowMs;
   }
 
   get fate(): SessionFate {

@@ -108,6 +108,15 @@ export class SessionKeeper {
     return this.#write(held, "session.touch", {}, options);
   }
 
+  /**
+   * Call it before each step of a handler, until it returns `undefined`. After a stall of this
+   * process, another worker may have the session. Rejects as a write does.
+   */
+  confirmStart(held: HeldSession): Promise<unknown> | undefined {
+    const unconfirmedMs = this.caller.channel.serverNowMs() - held.confirmedAtMs;
+    return unconfirmedMs < (held.extraRetryMs * 3) / 4 ? undefined : this.touch(held);
+  }
+
   /** Call it right before code that may block this process. Its timeout replaces an earlier one. */
   startHandler(held: HeldSession, timeoutMs = Infinity): void {
     const timesOutAtMs = this.caller.clock.monotonicMs() + timeoutMs;
@@ -395,8 +404,10 @@ export class SessionKeeper {
   ): Promise<Response> {
     const { fate } = held;
     if (!isHeartbeat) held.writesCount++;
+    const sentAtMs = this.caller.channel.serverNowMs();
     try {
       const response = await send();
+      held.confirmedAtMs = Math.max(held.confirmedAtMs, sentAtMs);
       held.noteHeartbeat(this.caller.channel.serverNowMs());
       this.answered(held, response);
       return response;

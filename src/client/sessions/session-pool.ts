@@ -25,6 +25,8 @@ export abstract class SessionPool<Subject> extends HandlerPool<Subject> {
   #subscription: Subscription | undefined;
   /** Each with the subscription that has delivered it. */
   readonly #held = new YoungMap<HeldSession, Subscription>();
+  /** The sessions whose `begin` has no response yet. */
+  readonly #beginning = new Set<HeldSession>();
   #silenceMs: number | undefined;
   #drained = Promise.resolve();
 
@@ -51,6 +53,8 @@ export abstract class SessionPool<Subject> extends HandlerPool<Subject> {
 
   protected stopRenewals(): void {
     for (const held of this.#held.keys()) this.#parts.keeper.stopHeartbeats(held);
+    // If the connection closed first, the node would take them for interrupted ones.
+    for (const held of this.#beginning) void this.#release(held);
   }
 
   /**
@@ -124,6 +128,8 @@ export abstract class SessionPool<Subject> extends HandlerPool<Subject> {
     // Another process may have declared another timeout since this pool has started.
     const touchEveryMs = (delivered.silenceMs ?? must(this.#silenceMs)) / heartbeatsPerSilence;
     const held = this.#parts.keeper.hold(delivered, { detached: false, touchEveryMs });
+    if (delivered.silenceEndsAtMs !== undefined)
+      held.confirmedAtMs = delivered.silenceEndsAtMs - held.extraRetryMs;
     this.#held.set(held, from);
     const round = delivered.alone === true ? undefined : this.isolation.beginWork();
     void this.inContext(() => this.#admit(held, delivered)).finally(() => {
@@ -141,7 +147,11 @@ export abstract class SessionPool<Subject> extends HandlerPool<Subject> {
     if (delivered.alone !== true) {
       if (this.yieldsToSuspect) return this.#release(held);
       if (delivered.awaitsBegin !== true) return this.handle(held, delivered);
-      return keeper.begin(held).then(
+      this.#beginning.add(held);
+      // From now on a loss would make it dead, so a shared directory must keep it.
+      keeper.startHandler(held);
+      const begun = keeper.begin(held).finally(() => this.#beginning.delete(held));
+      return begun.then(
         () => (this.isClosed ? this.#release(held) : this.handle(held, delivered)),
         () => this.#release(held),
       );

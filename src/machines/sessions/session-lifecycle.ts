@@ -375,6 +375,7 @@ export class SessionLifecycle {
       ...(provisional && { provisional }),
       ...(runsOnce(this.#tables, active) && { once: true }),
       ...(awaitsBegin && { awaitsBegin }),
+      ...(confirms && { silenceEndsAtMs: dueAtMs }),
     };
   }
 

@@ -115,6 +115,7 @@ const extras = {
   provisional,
   once: flag("true if it must not start twice; count its delivery if you interrupt it").optional(),
   awaitsBegin: flag("true if you must send a touch with begin before starting it").optional(),
+  silenceEndsAtMs: moment("with confirms: when it is lost, unless you write to it").optional(),
 };
 const ofKind = kind.guard("KIND", "fail unless the session has this kind");
 

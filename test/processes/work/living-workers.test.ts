@@ -97,6 +97,32 @@ suite("a blocked worker of a shared directory", { skip: notBuilt, concurrency: t
       assert.equal(await films.result(id), "first");
     }));
 
+  test("Q104: keeps an only attempt whose start it has confirmed, before the handler has it", () =>
+    share(async ({ db, start, release }) => {
+      await db.queue(jobs).alter({ maxDeliveries: 1 });
+      const blocked = await start(`const validate = (value) => (block(), { value });
+        const schema = { "~standard": { version: 1, vendor: "test", validate } };
+        db.queue("jobs", { schema }).work(options, () => say("ran"))`);
+      await db.queue(jobs).push({});
+      assert.ok(await blocked.says(/blocks/), blocked.text);
+      await sleep(2 * leaseMs);
+      release();
+      await eventually(() => isEmpty(db));
+      assert.equal(blocked.text, "ready\nblocks\nran\n");
+    }));
+
+  test("Q110: loses its run after the timeout of the step", () =>
+    share(async ({ db, start }) => {
+      const films = db.workflows(workflow("films", { silence: leaseMs }));
+      const blocked = await start(
+        `db.workflows("films", { silence: ${leaseMs} }).work(options, (ctx) => ctx.step("cut", block, { timeout: 500 }))`,
+      );
+      const { id } = await films.start();
+      assert.ok(await blocked.says(/blocks/), blocked.text);
+      films.work((ctx) => ctx.step("cut", () => "second"));
+      assert.equal(await films.result(id), "second");
+    }));
+
   test("Q110: keeps what it has started or finished, and loses what it has only prefetched", () =>
     share(async ({ db, start, release }) => {
       const values = Array.from({ length: 40 }, (_, at) => String(at));
