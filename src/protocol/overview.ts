@@ -83,6 +83,7 @@ const runningTask = {
   address: worker.address,
   client: worker.client,
   process: worker.process,
+  lateSinceMs: worker.lateSinceMs,
 };
 
 export const runningQuery = {

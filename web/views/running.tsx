@@ -6,6 +6,7 @@ import { Card, Empty, Loaded, Notice, Title } from "../parts/layout.tsx";
 import { type Column, Table } from "../parts/table.tsx";
 import { usePolled } from "../polling.ts";
 import { countText, counted, spanText } from "../text.ts";
+import { Stuck } from "./queue-workers.tsx";
 import { withoutConnection } from "./task-holder.tsx";
 
 const columns: readonly Column<RunningTask>[] = [
@@ -21,7 +22,16 @@ const columns: readonly Column<RunningTask>[] = [
     ),
   },
   { title: "Running for", class: "number", cell: ({ runMs }) => spanText(runMs) },
-  { title: "Worker", class: "name", cell: workerText },
+  {
+    title: "Worker",
+    class: "name",
+    cell: (task) => (
+      <>
+        {workerText(task)}
+        <Stuck sinceMs={task.lateSinceMs} />
+      </>
+    ),
+  },
   { title: "Node", class: "minor", cell: ({ node }) => node },
   { title: "Delivery", class: "number minor", cell: ({ deliveries }) => countText(deliveries) },
 ];

@@ -18,6 +18,8 @@ export interface ClientFacts {
   readonly process?: string | undefined;
 }
 
+type OwnerFacts = ClientFacts & Record<"sinceMs" | "lateSinceMs", number | undefined>;
+
 /** An owner's connection. */
 export interface OwnerListener {
   /** The client reclaims its work after reconnecting. */
@@ -129,9 +131,7 @@ export class Owners {
       .map((connection) => ({ node, incarnation, connection }));
   }
 
-  describe({
-    connection,
-  }: Owner): ClientFacts & Record<"sinceMs" | "lateSinceMs", number | undefined> {
+  describe({ connection }: Owner): OwnerFacts {
     const facts = this.#listeners.get(connection)?.describe?.() ?? { via: "detached" };
     const late = this.#late.get(connection);
     const lateSinceMs =
@@ -173,7 +173,7 @@ export class Owners {
   }
 
   /** Like {@link describe}, by {@link ownerText}. `undefined` unless it is connected to this node. */
-  describeHolder(text: string): ClientFacts | undefined {
+  describeHolder(text: string): OwnerFacts | undefined {
     const owner = { ...this.#self, connection: Number(text.split(":")[1]) };
     const isHere = ownerText(owner) === text && this.#listeners.has(owner.connection);
     return isHere ? this.describe(owner) : undefined;

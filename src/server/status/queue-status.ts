@@ -98,11 +98,16 @@ export async function runningTasksOf(
       const others = reportedBy(known, queue)?.workers;
       const found = known.isSelf ? own : others?.find(({ owner }) => owner === holder);
       if (found === undefined) continue;
-      const { via, address, client, process: label } = found;
+      const { via, address, client, process: label, lateSinceMs } = found;
       return {
         node: known.name,
         via,
-        ...present({ address, client: client || undefined, process: label || undefined }),
+        ...present({
+          address,
+          client: client || undefined,
+          process: label || undefined,
+          lateSinceMs,
+        }),
       };
     }
     return undefined;

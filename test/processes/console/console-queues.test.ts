@@ -7,6 +7,7 @@ import { type Truba, json, queue } from "../../../src/client/public-names.ts";
 import type { Activity } from "../../../src/protocol/overview.ts";
 import { eventually } from "../../support/checks.ts";
 import { checkPage, noChromium } from "../../support/processes/chromium.ts";
+import { Client } from "../../support/processes/client.ts";
 import { markup, sharedConsole } from "../../support/processes/console.ts";
 import { notBuilt } from "../../support/processes/program.ts";
 
@@ -268,6 +269,22 @@ suite("queues in the console", { skip: notBuilt || noChromium }, () => {
     await ui.link("Older").click();
     await ui.seesRows("Events", numbers.slice(25));
     assert.equal(await ui.link("Older").count(), 0);
+  });
+
+  test("marks a worker as stuck wherever it appears, once it has missed a renewal", async () => {
+    const { db, ui, port } = shared;
+    const films = db.queue("films");
+    await films.create();
+    await films.pushMany(["short", "long"]);
+    using stuck = await Client.connect(port);
+    await stuck.call("QUEUE.POP", "films", "LEASE", "2s");
+    await stuck.call("QUEUE.POP", "films", "LEASE", "10m");
+    for (const page of ["running", "queues/films?state=leased", "queues/films?state=workers"]) {
+      await ui.visit(page);
+      await ui.sees(/stuck: no response for \d/);
+    }
+    await checkPage(ui.page, "stuck-worker");
+    await films.delete();
   });
 
   test("leads from a failing queue to its error, retries all, and shows what is running", async () => {

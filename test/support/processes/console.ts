@@ -87,8 +87,8 @@ export class ConsolePage implements AsyncDisposable {
 }
 
 /** A node, a client and a page that the tests of one suite share. */
-export function sharedConsole(): { db: Truba; ui: ConsolePage } {
-  const shared = {} as { db: Truba; ui: ConsolePage };
+export function sharedConsole(): { db: Truba; ui: ConsolePage; port: number } {
+  const shared = {} as { db: Truba; ui: ConsolePage; port: number };
   let server: ServerProcess;
   let browser: Browser;
   before(async () => {
@@ -96,6 +96,7 @@ export function sharedConsole(): { db: Truba; ui: ConsolePage } {
       ServerProcess.start({ http: anyPort, flags: fourPartitions }),
       launch(),
     ]);
+    shared.port = server.port;
     shared.db = await connect(server.address);
     shared.ui = await ConsolePage.open(browser, server.url);
   });
