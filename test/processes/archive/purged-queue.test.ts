@@ -50,6 +50,7 @@ async function pending(db: Truba) {
       expiresAtMs: 0,
       task: 0,
       pushedAtMs: 0,
+      idempotencyKey: "",
       value: createHash("sha256").update(task.bytes()).digest("hex"),
       expiresInDays: task.expiresAtMs && Math.round((task.expiresAtMs - Date.now()) / 86_400_000),
     }));
