@@ -72,6 +72,9 @@ const demo = /^src\/cli\/(demo\/|commands\/dev-demo\.ts$)/;
 /** These parts of the simulator run the library, which needs the client port. */
 const withClientPort = /^simulator\/(outage\/|cluster\/network\/client-network\.ts$)/;
 
+/** This part plays both ends of a shared directory's socket. */
+const directorySocket = "simulator/living/directory-socket.ts";
+
 /** Folders beside src/ that may import anything. */
 const free = ["test", "bench", "scripts"];
 
@@ -106,6 +109,7 @@ function refusal(from: string, to: string, isOnDemand: boolean): string | undefi
   }
   if (demo.test(from) && to === "src/index.ts") return undefined;
   if (withClientPort.test(from) && toFolder === "server") return undefined;
+  if (from === directorySocket && ["server", "embedded"].includes(toFolder)) return undefined;
   const toFloor = floors[toFolder];
   if (toFloor === undefined) return `${to} must not be imported; import the defining file`;
   if (fromPlace !== "src" || doors.includes(from)) {
