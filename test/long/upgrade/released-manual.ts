@@ -10,16 +10,19 @@ import { TemporaryDirectory } from "../../support/resources.ts";
 const postgresPage = "docs/guides/transactions.md";
 
 /** The steps that CHANGELOG.md asks of these programs. All others must run unchanged. */
-const steps: Readonly<Record<string, readonly [before: string, after: string]>> = {
-  "docs/guides/records.md": ["set(key, task.value,", "set(key, task.bytes(),"],
-  "docs/reference/api.md": ["new TextDecoder().decode(task?.value)", "task?.text()"],
+const steps: Readonly<Record<string, readonly (readonly [before: string, after: string])[]>> = {
+  "docs/guides/records.md": [["set(key, task.value,", "set(key, task.bytes(),"]],
+  "docs/reference/api.md": [
+    ["new TextDecoder().decode(task?.value)", "task?.text()"],
+    ["task?.nack();", "task?.nack({ delay: 0 });"],
+  ],
 };
 
 /** `release` is a checkout. Resolves with the number of programs. */
 export async function assertManualHolds(release: string): Promise<number> {
   const all = globSync("docs/**/*.md", { cwd: release }).flatMap((path) => {
-    const [before, after] = steps[path] ?? ["", ""];
-    const page = readFileSync(join(release, path), "utf8").replace(before, after);
+    let page = readFileSync(join(release, path), "utf8");
+    for (const [before, after] of steps[path] ?? []) page = page.replace(before, after);
     return examplesOf(page).map((example) => ({ ...example, path }));
   });
   const runnable = all.filter(({ path }) => path !== postgresPage);
