@@ -5,6 +5,7 @@ import { LivingDrills } from "../living/living-drills.ts";
 import { SimulatedClock } from "../simulated-clock.ts";
 import { cacheAllValues, drawValueLimits, requireValues } from "../values/value-audit.ts";
 import { Violation } from "./violation.ts";
+import { drainLimits } from "./workloads/state-drain.ts";
 import { Backups } from "./backups.ts";
 import { ClientClock } from "./workloads/client-clock.ts";
 import { clientSwarm } from "./workloads/client-processes.ts";
@@ -83,7 +84,10 @@ export interface RunOptions {
 export async function runSeed(seed: number, options: RunOptions = {}): Promise<SeedReport> {
   const random = new SeededRandom(seed);
   const drawn = drawSwarm(random, new SeededRandom(seed ^ 0x51ce), options.network);
-  const shaped = ownLoadOf(options)?.swarmOf(drawn) ?? drawn;
+  const shaped = ownLoadOf(options)?.swarmOf(drawn) ?? {
+    ...drawn,
+    limits: { ...drawn.limits, ...drainLimits },
+  };
   const fitted = { ...shaped, limits: { ...drawValueLimits(seed), ...shaped.limits } };
   const swarm = options.adjust?.(fitted) ?? fitted;
   return withLimits(swarm.limits, () => runSwarm(seed, random, swarm, options));

@@ -17,6 +17,7 @@ import { LivingDrills } from "../living/living-drills.ts";
 import { SimulatedClock } from "../simulated-clock.ts";
 import { cacheAllValues, drawValueLimits, requireValues } from "../values/value-audit.ts";
 import { InboxWorkload } from "./inbox-workload.ts";
+import { drainLimits } from "../cluster/workloads/state-drain.ts";
 import { DatabaseCluster } from "./database-cluster.ts";
 import { drawDatabaseSwarm } from "./database-swarm.ts";
 
@@ -50,7 +51,13 @@ export async function runDatabaseSeed(
     kinds: swarm.kinds,
   });
   const inbox = new InboxWorkload(cluster, new SeededRandom(random.u32()));
-  const verdict = await withLimits(swarm.limits, () => play(cluster, workload, inbox)).then(
+  const playAll = async (): Promise<number> => {
+    const drained = { ...swarm.limits, ...drainLimits };
+    const undecided = await withLimits(drained, () => play(cluster, workload, inbox));
+    await withLimits(swarm.limits, () => new LivingDrills(cluster, random, "database").play(2));
+    return undecided;
+  };
+  const verdict = await playAll().then(
     (undecided) => ({ undecided, violation: undefined }),
     (error: unknown) => ({ undecided: 0, violation: describe(error) }),
   );
@@ -94,7 +101,6 @@ async function play(
   await until(cluster, "a node with an empty disk has the same state", () => isConverged(cluster));
   await requireValues(world);
   await until(cluster, "the database has compacted its values", () => isCompacted(cluster));
-  await new LivingDrills(cluster, cluster.random, "database").play(2);
   return undecided;
 }
 

@@ -5,6 +5,7 @@
  * Only certain violations are reported: an unknown outcome may have been anything.
  */
 import { must } from "../../../src/base/assert.ts";
+import { limits } from "../../../src/base/limits.ts";
 import { SimulationError } from "../../node-state.ts";
 import type { Delivery, QueueFacts, Settling, Task } from "./queue-facts.ts";
 import { told, textOfCall } from "../workloads/state-call.ts";
@@ -103,14 +104,15 @@ function checkLength(
   );
 }
 
-/** Whether `lengthMs` is `askedMs`, doubled `least` to `most` times, up to an hour. */
+/** Whether `lengthMs` is `askedMs`, doubled `least` to `most` times, up to the limit. */
 export function isDoubled(
   lengthMs: number,
   askedMs: number,
   { least, most }: { readonly least: number; readonly most: number },
 ): boolean {
+  const maxMs = Math.max(askedMs, limits.leaseDoubledMaxMs);
   for (let count = least; count <= most; count++)
-    if (lengthMs === Math.min(askedMs * 2 ** count, 3_600_000)) return true;
+    if (lengthMs === Math.min(askedMs * 2 ** count, maxMs)) return true;
   return false;
 }
 

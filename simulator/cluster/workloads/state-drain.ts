@@ -13,6 +13,8 @@ import { StateLook, queueLeft, sessionsLeft } from "./state-look.ts";
 
 /** The virtual time limit, far above the longest lease, silence timeout and delay. */
 const drainMaxMs = 40_000;
+/** Keeps doubled leases below that limit, too. Runs that end with a drain use it. */
+export const drainLimits = { leaseDoubledMaxMs: 20_000 };
 const leaseMs = 10_000;
 const atOnce = 50;
 const pollMs = 250;
