@@ -2,9 +2,10 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { connect as connectOverHttp } from "../../../src/browser.ts";
 import { connect, open, queue, session, workflow } from "../../../src/index.ts";
 import { until } from "../../support/checks.ts";
-import { notBuilt, ServerProcess } from "../../support/processes/program.ts";
+import { anyPort, notBuilt, ServerProcess } from "../../support/processes/program.ts";
 import { TemporaryDirectory } from "../../support/resources.ts";
 
 function block(ms: number): void {
@@ -62,6 +63,20 @@ suite("a handler that blocks the event loop", { skip: notBuilt }, () => {
     });
     await db.sessions(exports).start("a");
     await reported("silence");
+  });
+
+  test("Q106, Q107: over HTTP its late result counts, and its worker then gets new work", async () => {
+    await using node = await ServerProcess.start({ http: anyPort });
+    await using db = await connectOverHttp(node.url);
+    const jobs = db.queue("jobs", { lease: "1s", keep: "1h" });
+    await jobs.create();
+    const happened: unknown[] = [];
+    jobs.work({ concurrency: 4, onError: (error) => void happened.push(error) }, (task) => {
+      happened.push(task.text());
+      if (task.text() === "slow") block(2_000);
+    });
+    for (const name of ["slow", "next"]) await jobs.result((await jobs.push(name)).task);
+    assert.deepEqual(happened, ["slow", "next"]);
   });
 
   test("gets its acknowledgement sent before the next prefetched tasks use up the lease", async () => {
