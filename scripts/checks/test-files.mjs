@@ -91,7 +91,7 @@ export const postgresFiles = filesOf(`
 /** The quick tier's process suites: one or two cheap ones for each surface and engine. */
 export const quickProcessSuites = filesOf(`
   processes/backup/recover-advice processes/bullmq/guide processes/cli/shell-retries
-  processes/cluster/placement processes/console/console-queues processes/directory/crash
+  processes/cluster/placement processes/console/console-tasks processes/directory/crash
   processes/documents/documents-partition processes/library/readme
   processes/postgres/postgres-inbox-status processes/server/clients processes/server/http
   processes/work/tasks processes/archive/lost-disk processes/directory/emergency-stop
@@ -102,46 +102,50 @@ export const quickProcessSuites = filesOf(`
  * prints each file's time.
  */
 export const slowUnitFiles = filesOf(`
-  cli/commands/member-removal cli/commands/verify-documents cli/commands/verify-start
-  cli/repl/routing client/attempts client/clocks client/documents/document-reconnect
-  client/documents/documents client/full-node client/http/reclaim client/isolation
-  client/lost-partition client/one-partition client/queues/dead-tasks client/queues/failures client/queues/keys
-  client/queues/prefetch client/queues/tasks client/queues/workers client/reclaim client/reconnect
-  client/resp/routing client/sessions/lifecycle client/sessions/session-signals client/stop-wait
-  client/stop delivery/rejections
-  client/traced-caller client/true-values client/workflows/busy-workers
+  changes cli/commands/member-removal cli/commands/verify-documents
+  cli/commands/verify-start cli/repl/routing client/attempts client/clocks client/deploys
+  client/documents/document-reconnect client/documents/documents client/full-node
+  client/http/reclaim client/isolation client/living-workers client/lost-partition client/lost-reads
+  client/one-partition client/queues/dead-tasks client/queues/failures client/queues/health
+  client/queues/keys client/queues/prefetch client/queues/tasks client/queues/workers client/reclaim
+  client/reconnect client/resp/routing client/resp/worker-rounds client/sessions/lifecycle
+  client/sessions/session-signals client/stop client/stop-wait client/traced-caller
+  client/true-values client/workflows/batches client/workflows/busy-workers
   client/workflows/cache/long-histories client/workflows/children client/workflows/conversations
   client/workflows/full-node client/workflows/full-queue client/workflows/history-limits
   client/workflows/inferred-types client/workflows/isolation client/workflows/leftovers
   client/workflows/list client/workflows/map-limits client/workflows/map-views
-  client/workflows/questions/ways client/workflows/random/random client/workflows/retry/retry
-  client/workflows/retry/retry-maps client/workflows/spread client/workflows/task-stops
-  client/workflows/versions client/workflows/ways client/write-order-faults
-  client/wrong-values cluster/failover
-  cluster/full-majority cluster/joining/joining cluster/joining/restore-meeting cluster/last-copy
-  cluster/links/relay cluster/log-bound cluster/member-changes cluster/old-copy
-  cluster/partial-failure cluster/spread cluster/stuck-replicas cluster/upgrade delivery/attempts
-  delivery/deliveries docs-api documents/departures documents/documents-crash
-  documents/documents-damage documents/documents-files documents/links/skipped-ids
-  documents/restored-member embedded/archive embedded/console embedded/directory
-  embedded/archive-close embedded/incomplete-backup embedded/shared machines/item-memory machines/queues/bundles
-  machines/queues/failures machines/queues/queue-cost machines/queues/queues-random
-  machines/sessions/session-replicas machines/workflows/runs-random node/archive/bases
-  node/archive/outage node/archive/reading/restore-point node/archive/reading/start-restore
-  node/archive/timed-backups node/archive/writers node/backup/backup-reader node/backup/recover
-  node/backup/recover-damage node/backup/restore node/backup/restored-members node/backup/split
-  node/backup/spread-backup node/backup/untagged-names node/crash-points node/damage-table node/database/database-checkpoints
+  client/workflows/questions/ways client/workflows/random/random client/workflows/retry/exhausted
+  client/workflows/retry/retry client/workflows/retry/retry-maps client/workflows/spread
+  client/workflows/task-stops client/workflows/tasks client/workflows/versions client/workflows/ways
+  client/write-order-faults client/wrong-values cluster/failover cluster/full-majority
+  cluster/joining/joining cluster/joining/restore-meeting cluster/last-copy cluster/links/relay
+  cluster/log-bound cluster/member-changes cluster/old-copy cluster/partial-failure cluster/spread
+  cluster/stuck-replicas cluster/upgrade delivery/attempts delivery/deliveries delivery/rejections
+  docs-api documents/departures documents/documents-crash documents/documents-damage
+  documents/documents-files documents/links/skipped-ids documents/restored-member embedded/archive
+  embedded/archive-close embedded/console embedded/directory embedded/incomplete-backup
+  embedded/shared machines/item-memory machines/queues/bundles machines/queues/failures
+  machines/queues/freeing machines/queues/queue-cost machines/queues/queue-policies
+  machines/queues/queues-random machines/sessions/session-replicas machines/workflows/runs-random
+  node/archive/bases node/archive/outage node/archive/reading/restore-point
+  node/archive/reading/start-restore node/archive/timed-backups node/archive/writers
+  node/backup/backup-reader node/backup/recover node/backup/recover-damage node/backup/restore
+  node/backup/restored-members node/backup/split node/backup/spread-backup
+  node/backup/untagged-names node/crash-points node/damage-table node/database/database-checkpoints
   node/disk-outage node/install node/large-writes node/last-reserve node/linear-cost
-  node/memory-limit node/node-crash node/replicated node/retired node/routing/forwarding
-  node/routing/gateway-work node/shared-limits node/sliced-start partition/equals
-  postgres/connecting postgres/slow-line runner server/follower server/forwarding server/gateway
-  server/http/access
-  server/http/api-page server/http/events server/http/openapi server/members server/resp/bounds
-  server/resp/bursts server/resp/pipelines server/resp/redis-habits server/resp/takes
-  server/status/health server/status/overview server/status/spread-status server/status/task-holders
-  server/transcripts simulator/archive simulator/archive-month simulator/cluster simulator/database
-  simulator/deaths simulator/documents simulator/handlers simulator/living simulator/members
-  simulator/mutant-runs simulator/outage simulator/workflows simulator/workload state/checkpoint-store-crash stored
-  stored-archive stored-operations stored-paths values/bundled-values values/cluster values/compaction
-  values/derived values/histories values/surfaces wal/crash-points wal/retire
+  node/memory-limit node/node-crash node/one-state node/replicated node/retired
+  node/routing/forwarding node/routing/gateway-work node/shared-limits node/sliced-start
+  partition/equals postgres/connecting postgres/slow-line runner server/follower server/forwarding
+  server/gateway server/http/access server/http/api-page server/http/events server/http/openapi
+  server/members server/resp/bounds server/resp/bursts server/resp/document-watches
+  server/resp/pipelines server/resp/redis-habits server/resp/reply-deadline server/resp/takes
+  server/resp/workflows server/status/health server/status/overview server/status/spread-status
+  server/status/task-holders server/transcripts simulator/archive simulator/archive-month
+  simulator/cluster simulator/database simulator/deaths simulator/documents simulator/handlers
+  simulator/living simulator/members simulator/mutant-runs simulator/outage simulator/workflows
+  simulator/workload state/checkpoint-store-crash state/checkpoint-transfer-crash state/merge-steps
+  stored stored-archive stored-histories stored-operations stored-paths values/bundled-values
+  values/cluster values/compaction values/derived values/histories values/surfaces wal/crash-points
+  wal/recovery-edges wal/retire
 `);
