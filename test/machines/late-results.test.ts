@@ -9,6 +9,7 @@ import { popOperation } from "../../src/machines/queues/queue-operation.ts";
 import { takeOperation } from "../../src/machines/sessions/session-operation.ts";
 import { broken, closed, type OwnOperation } from "../../src/partition/own-operations.ts";
 import { workerLost, workerStopped } from "../../src/protocol/reason.ts";
+import type { Lease } from "../../src/protocol/verbs/requests.ts";
 import { pluck } from "../support/checks.ts";
 import { due, write } from "./base-replica.ts";
 import { ask, codeOf, newWorld, type QueueWorld } from "./queues/queue-world.ts";
@@ -114,6 +115,18 @@ suite("a task whose lease has expired", () => {
     });
     assert.deepEqual(lengths, [1, 2, 4, 8, 16, 32, 60, 60]);
     assert.equal(world.pop(queue, 1, alice, limits.leaseMaxMs)[0]?.leaseMs, limits.leaseMaxMs);
+  });
+
+  test("Q108: is told when its doubled lease ends, or the earliest of several", () => {
+    const { world } = expired();
+    const endOf = (...leases: Lease[]) => {
+      const outcome = world.do("queue.extend", { queue, leases });
+      return outcome.kind === "settled" && outcome.leaseEndsAtMs - world.now;
+    };
+    const doubled = world.popOne(queue, alice);
+    world.push({ queue });
+    assert.equal(endOf(doubled), 2 * leaseMs);
+    assert.equal(endOf(world.popOne(queue, alice), doubled), leaseMs);
   });
 
   test("follows the former rules in a log of level 5", () => {

@@ -287,7 +287,7 @@ export const queueVerbs = defineVerbs(common, {
       leaseMs: leaseOption,
       begin: flag("For workers: provisional deliveries count from now on").option("BEGIN"),
     },
-    response: { ...settled, leaseEndsAtMs: moment("when the leases end"), stopping },
+    response: { ...settled, leaseEndsAtMs: moment("when the first lease ends"), stopping },
     errors: ["NOQUEUE", "LEASELOST"],
   },
   "queue.reclaim": {

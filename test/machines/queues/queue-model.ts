@@ -434,6 +434,7 @@ export class QueueModel {
     const askedMs = leaseMs ?? queue?.settings.leaseMs ?? 30_000;
     const end = this.timestamp + askedMs;
     const lost: number[] = [];
+    const ends: number[] = [];
     const { leases } = asked.request;
     for (const lease of leases) {
       const task = this.#held(queue, lease, ["queue.ack", "queue.nack"].includes(asked.verb));
@@ -442,11 +443,13 @@ export class QueueModel {
       else if (asked.verb === "queue.nack") this.#nack(task, asked.request);
       else if (asked.verb === "queue.extend") {
         task.due = leaseMs === undefined ? this.timestamp + leaseMsOf(task, askedMs) : end;
+        ends.push(task.due);
         if (asked.request.begin === true) task.isProvisional = false;
       }
     }
     if (leases.length === 1 && lost.length === 1) return error("LEASELOST");
-    const leaseEndsAtMs = asked.verb === "queue.extend" && queue !== undefined ? end : 0;
+    const firstEnd = ends.length === 0 ? end : Math.min(...ends);
+    const leaseEndsAtMs = asked.verb === "queue.extend" && queue !== undefined ? firstEnd : 0;
     return { kind: "settled", settled: leases.length - lost.length, lost, leaseEndsAtMs };
   }
 

@@ -67,10 +67,9 @@ export function settleTasks(
   const queue = tables.find(name.source, name.start, name.bytes);
   if (queue === undefined && !isMissingDefault(tables, name)) return noQueue(nameText(name));
   let { detail } = header;
-  const leaseEndsAtMs =
-    code === operationCodes.queueExtend && queue !== undefined
-      ? moment.timestamp + (leaseMs === 0 ? queue.rules.leaseMs : leaseMs)
-      : 0;
+  const askedMs =
+    code === operationCodes.queueExtend && queue !== undefined ? leaseMs || queue.rules.leaseMs : 0;
+  let shortestMs: number | undefined;
   const count = operation.u16();
   const begins = code === operationCodes.queueExtend && operation.at + count * 16 < operation.end;
   const hasResult = code === operationCodes.queueResult || code === operationCodes.queueResults;
@@ -98,7 +97,8 @@ export function settleTasks(
       giveBack(tables, moment, number, withBackoff(tables, moment, number, options));
     else if (code === operationCodes.queueExtend) {
       const expiries = leaseMs === 0 ? tables.notes.expiriesOf(number) : 0;
-      const lengthMs = doubledLeaseMs(leaseEndsAtMs - moment.timestamp, expiries);
+      const lengthMs = doubledLeaseMs(askedMs, expiries);
+      shortestMs = Math.min(shortestMs ?? lengthMs, lengthMs);
       tables.deliveries.putExtended(delivery, moment.timestamp + lengthMs);
     } else if (owner !== undefined) tables.deliveries.putOwner(delivery, owner);
     else if (hasResult) endTask(tables, moment, number, { type: "done", detail });
@@ -112,6 +112,7 @@ export function settleTasks(
   }
   if (count === 1 && lost.length === 1)
     return errorOutcome("LEASELOST", leaseLostText(must(lost[0])));
+  const leaseEndsAtMs = askedMs === 0 ? 0 : moment.timestamp + (shortestMs ?? askedMs);
   const outcome = { kind: "settled", settled: count - lost.length, lost, leaseEndsAtMs } as const;
   return stopping === undefined ? outcome : { ...outcome, stopping };
 }
