@@ -312,6 +312,8 @@ export const limits = {
    * with a hash.
    */
   itemNameMaxBytes: 84,
+  /** Maximum calls or events that one note of a history lists, so that it fits a record. */
+  noteCallsMaxCount: 2_000,
   /** Maximum calls that the dry run of a retry lists. */
   dryRunCallsMaxCount: 10_000,
   /**

@@ -1,4 +1,4 @@
-/** What to use in place of BullMQ's options. A refusal of such an option ends with this advice. */
+/** What to use in place of BullMQ's options, and of removed ones. A refusal of such an option ends with this advice. */
 
 /** The key under which a list of option names may have its counterparts. */
 export const counterparts = Symbol("counterparts");

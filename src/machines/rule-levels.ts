@@ -11,7 +11,8 @@
  *                                           (`newTag` in node/requests/requests.ts)
  *     machines/sessions/kind-rows.ts        the operation `sessionKinds`
  *     machines/sessions/lanes.ts            takes of workers that did not know rules 3
- *     machines/workflows/retry/             the plan of level 3, and calls without a recorded cause
+ *     machines/workflows/released-retry/    retries with `only`, `force` and the former `from`
+ *     machines/workflows/retry/             calls without a recorded cause
  *     machines/error-wording.ts             refusals that request ids have stored as text
  *     machines/queues/rows/, *-rows.ts      rows without their later, optional parts
  *     partition/manifest-state.ts           manifests without counts
@@ -28,6 +29,7 @@
  *     client/error-traits.ts                errors that were recorded with only a name
  *     client/workflows/runner/              histories with rules 1 and 2. replay/replay.ts chooses
  *                                           the rules, and the other files ask for `replay.rules`
+ *     client/…/runner/released-retry/       runs that a version up to 0.8.0 has retried
  *
  * test/stored/ has the data of each release, and test/stored-operations.test.ts replays every
  * operation at every level.
@@ -135,6 +137,11 @@ const ruleLevels = {
   singleAttempts: 6,
   /** A partition has a salt for the idempotency keys of its tasks, and a run's task keeps its key. */
   taskUids: 6,
+  /**
+   * A retry is not refused as futile, but a child's is if its parent may react to its failure. A run
+   * notes a delivery that ends without a turn.
+   */
+  retriesByOrder: 6,
 } as const;
 
 export type Rule = keyof typeof ruleLevels;

@@ -1,7 +1,7 @@
 /**
  * The order in which the code receives the events of a history. At first that is the order of their
- * places. A retry skips events, which takes them out of it. It may keep some of those, and a `reuse`
- * note puts them back at the end. docs/inside/workflows.md#retry has an example.
+ * places. A retry skips events, which takes them out of it. A retry up to 0.8.0 may have kept some
+ * of those, and a `reuse` note puts them back at the end.
  *
  * Every replica runs this while it applies a retry, so a change of its results needs a feature level.
  */

@@ -25,7 +25,7 @@ export function countsByState(counts: ItemCounts): [ItemState | "notStarted", nu
 
 /** Items from before a retry may be missing from the map's present list. */
 export function isInTotal(state: ItemState | "notStarted"): boolean {
-  return state !== "skipped" && state !== "setAside";
+  return state !== "skipped";
 }
 
 /** The number of items of which `failedItems` has the first. */

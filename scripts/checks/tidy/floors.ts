@@ -40,6 +40,7 @@ const runnerFolders = [
   "work",
   "stops",
   "retry",
+  "released-retry",
   "delivery",
 ];
 

@@ -35,11 +35,18 @@ export function operationChecksum({ buffer, code, bodyStart, end }: OperationRea
   // A retry's search finds other tasks, because the first attempt has revived some.
   if (code === operationCodes.queueReviveFound || code === operationCodes.queueReviveFoundCounted)
     start += 10 + 8 * buffer.readUInt16LE(start + 8);
+  const last = code === operationCodes.workflowCut ? endOfRequest(buffer, start) : end;
   const body =
     code === operationCodes.group
       ? atomicChecksum(buffer, start, end)
-      : checksum(buffer.subarray(start, end));
+      : checksum(buffer.subarray(start, last));
   return (body ^ Math.imul(sender?.untracedCode ?? code, 0x9e3779b1)) >>> 0;
+}
+
+/** A repeat plans another cut, or none, because the first attempt has changed the run. */
+function endOfRequest(buffer: Buffer, start: number): number {
+  const idAt = start + 1 + must(buffer[start]);
+  return idAt + 1 + must(buffer[idAt]) + 4;
 }
 
 function atomicChecksum(buffer: Buffer, start: number, end: number): number {

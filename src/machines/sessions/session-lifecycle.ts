@@ -216,6 +216,7 @@ export class SessionLifecycle {
 
   /** Stores a session for its owner. `reason` replaces the last error; empty if nothing failed. */
   store(session: SessionRow, afterMs: number, reason: string, moment: Moment): SessionOutcome {
+    this.#noteInterruption(session);
     if (afterMs === notHandled) return this.release(session, moment);
     const { notes, kinds } = this.#tables;
     notes.interruptLosses(session.number);
@@ -250,12 +251,14 @@ export class SessionLifecycle {
       if (hasOnlyOneLoss(this.#tables, session)) notes.setLosses(session.number, 2);
       return void this.release(session, moment);
     }
+    this.#noteInterruption(session);
     const cause = countLoss(this.#tables, session, loss);
     this.#postpone(session, loss === "silence" ? useKindDelay : 0, moment, cause);
   }
 
   /** Ends a delivery whose owner or node has stopped in order. */
   interrupt(session: SessionRow, moment: Moment): void {
+    this.#noteInterruption(session);
     if (runsOnce(this.#tables, session) && !this.#tables.notes.isProvisional(session.number))
       return void this.#postpone(session, 0, moment, workerStopped);
     if (isReservation(session.owner)) this.#noteLapse(session, detached, moment);
@@ -278,6 +281,10 @@ export class SessionLifecycle {
     const resumed = this.#touched({ ...session, state: "active", epoch, owner, repeats }, moment);
     rows.put(resumed);
     return resumed;
+  }
+
+  #noteInterruption({ kind, number }: SessionRow): void {
+    if (this.#tables.kinds.isWorkflow(kind)) this.#tables.runs().interrupted(number);
   }
 
   /** Call it before the delivery ends. `owner` holds the session if the delivery is resumed. */

@@ -6,6 +6,7 @@
  *           1          the reason for the last failure, as text
  *           2          signals received while active: u32 pending records, u32 their bytes
  *           3 …        those records, or their references as in session-records.ts
+ *           65,527     empty: a delivery of the run has ended without a turn (feature level 6)
  *           65,528     the {@link LapsedDelivery}, as JSON (feature level 6)
  *           65,529     f64 silence timeouts since the last sleep (feature level 6)
  *           65,530     for a run: the attempts without a record, as JSON (feature level 4)
@@ -39,6 +40,7 @@ const places = {
   reason: 1,
   signals: 2,
   firstRecord: 3,
+  interrupted: 0xfff7,
   lapsed: 0xfff8,
   expiries: 0xfff9,
   attempts: 0xfffa,
@@ -166,6 +168,16 @@ export class SessionNotes {
     else this.#rows.put(session, places.lapsed, Buffer.from(JSON.stringify(lapsed)));
   }
 
+  /** Whether a step of this run may have acted, and no worker has said so in its history yet. */
+  wasInterrupted(session: number): boolean {
+    return this.#rows.get(session, places.interrupted) !== undefined;
+  }
+
+  setInterrupted(session: number, wasInterrupted: boolean): void {
+    if (wasInterrupted) this.#rows.put(session, places.interrupted, Buffer.alloc(0));
+    else this.#rows.maybeRemove(session, places.interrupted);
+  }
+
   markProvisional(session: number): void {
     this.#rows.put(session, places.provisional, Buffer.alloc(0));
   }
@@ -219,6 +231,7 @@ export class SessionNotes {
     this.setText(session, "traceparent", "");
     this.setText(session, "runningSteps", "");
     this.setText(session, "attempts", "");
+    this.setInterrupted(session, false);
     this.setLastError(session, "");
     this.setFailures(session, 0);
     this.forgetLosses(session);

@@ -41,6 +41,8 @@ export interface RunLayer {
   /** Returns the bytes that a delivery carries in addition to the session's records. */
   pendingSignalBytes(number: number): number;
   delivered(number: number, moment: Moment): DeliveredRun;
+  /** Called when a delivery ends without a turn, so that a step may have no record. */
+  interrupted(number: number): void;
   /** Called when the session has died of `damage`, or else lost its owner too many times. */
   died(number: number, moment: Moment, damage?: string): void;
   /** Returns a run's slot. Also works for a finished run, whose records outlive its session. */

@@ -24,18 +24,6 @@ export function recordedEvents(
     // The parser limits the depth, so that a signal's value can be encoded on every replica.
     for (const [place, event] of events.entries())
       if ("signal" in event) parseJson(String(records[place + 1]), "a record");
-    return checkedEvents(events, isForGraph);
-  } catch {
-    return undefined;
-  }
-}
-
-/** Like {@link recordedEvents}, for events that are decoded already. */
-export function checkedEvents(
-  events: readonly HistoryEvent[],
-  isForGraph: boolean,
-): readonly HistoryEvent[] | undefined {
-  try {
     return events.every(isWellFormed) && events.every(isForGraph ? fitsGraph : isOfLevel3)
       ? events
       : undefined;

@@ -66,7 +66,7 @@ export interface RunExtension {
   readonly delayEndsAtMs: number;
   /** The key of its rows in `run-output.ts`, or 0. A run inherits it from the one it replaces. */
   readonly outputKey: number;
-  /** The run goes back to `rewindPlace` (`rewind.ts`) when this many cancelled children have ended. */
+  /** The run goes back to `rewindPlace` (`released-retry/`) when this many cancelled children have ended. */
   readonly awaitedCount: number;
   readonly rewindPlace: number;
   /** Its parent counts it in `awaitedCount`. */
@@ -128,7 +128,7 @@ export interface RunRow {
   readonly inputChecksum: number;
   readonly state: RunState;
   readonly cancelRequested: boolean;
-  /** The run has failed and cannot be retried. */
+  /** A worker up to 0.8.0 has failed the run, and has ruled out a retry without `only` or `from`. */
   readonly isFinal: boolean;
   /** Its deadline has requested the cancellation. */
   readonly hasTimedOut: boolean;

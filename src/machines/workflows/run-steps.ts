@@ -94,8 +94,9 @@ export function stepsOf(
   // A retry that skips a stop reopens its calls, and a wait then goes on without a new event.
   for (const [key, { place, before }] of isOpenRun(state) ? stopped : [])
     if (!order.applied.has(place) && steps.get(key)?.state === "dropped") steps.set(key, before);
+  // A retry up to 0.8.0 may have kept a call, which counts once the code makes it again.
   return [...steps].map(([key, step]) =>
-    order.keptOf(key).length > 0 ? { ...step, state: "setAside" } : step,
+    order.keptOf(key).length > 0 ? { ...step, state: "skipped" } : step,
   );
 }
 

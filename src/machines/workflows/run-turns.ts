@@ -249,6 +249,9 @@ export class RunTurns {
     if (written.kind === "error") return written;
     if (next === "blocked") notes.setFailures(session.number, failures + 1);
     notes.setText(session.number, "runningSteps", next === "hold" ? turn.running : "");
+    // Its worker has replayed the run, and has noted the steps that may lack a record.
+    if (next === "waiting" || next === "failed" || next === "restart")
+      notes.setInterrupted(session.number, false);
     const attempts = next === "restart" ? "" : turn.attempts;
     if (attempts !== undefined) notes.setText(session.number, "attempts", attempts);
     return written;

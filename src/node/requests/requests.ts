@@ -17,6 +17,8 @@ import { canonicalRequestId, withoutChecksum } from "../../protocol/request-id-s
 import type { Operation, AtomicOperations } from "../../machines/operation.ts";
 import type { Outcome } from "../../machines/outcome.ts";
 import type { Owner } from "../../machines/owner.ts";
+import { goesBack } from "../../machines/workflows/retry/cut.ts";
+import { slotOfRun } from "../../machines/workflows/run-row.ts";
 import type { OutcomeSink } from "../../partition/answer.ts";
 import type { LogClock } from "../../partition/log-clock.ts";
 import type { PipelineLoad } from "../../partition/batch-builder.ts";
@@ -52,6 +54,7 @@ import { WorkDispatcher } from "./work-dispatcher.ts";
 import { ask } from "./workflow-ask.ts";
 import { deleteWorkflow } from "./workflow-deletion.ts";
 import { emit } from "./workflow-emit.ts";
+import { goBack } from "./workflow-going-back.ts";
 import { Watches } from "./watches.ts";
 
 export interface RequestContext {
@@ -342,6 +345,12 @@ export class Requests {
       void emit(asked.request, (slot) => this.routeOf(slot)).then((outcome) =>
         sink.settle(tag, outcome),
       );
+      return undefined;
+    }
+    if (asked.verb === "workflow.retry" && goesBack(asked.request)) {
+      const { request: retry } = checked(asked);
+      const gone = goBack(retry, this.routeOf(slotOfRun(retry.id)), requestIdOf(context));
+      void gone.then((outcome) => sink.settle(tag, outcome));
       return undefined;
     }
     if (isDeclaration(asked)) {

@@ -54,8 +54,6 @@ export const queries = {
     if (isRequestOf("definition.", asked))
       return readDefinitions(asked, stack, partition.time.now());
     if (isRequestOf("session.", asked)) return stack.sessions.read(asked.verb, asked.request);
-    if (asked.verb === "workflow.dryrun")
-      return stack.workflows.reads.dryRun(asked.request, partition.time.now());
     if (isRequestOf("workflow.", asked))
       return stack.workflows.reads.read(asked, partition.time.now());
     if (asked.verb === "queue.stats" && asked.request.health === true) {
@@ -105,6 +103,10 @@ export const queries = {
   ) {
     return partition.stack.workflows.reads.list(input.request, input.maxCount);
   },
+
+  /** Plans a retry that goes back. */
+  "runs.cut": ({ stack, time }: Partition, request: RequestOf<"workflow.retry">) =>
+    stack.workflows.reads.cut(request, time.now()),
 
   /** Waits until a task has finished. A key follows a task that is replaced before it ends. */
   task(

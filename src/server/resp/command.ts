@@ -108,6 +108,8 @@ export interface WriteCommand extends CommandFacts {
   parse(call: Call, client: RespClient, context?: WriteContext): Operation;
   /** For a keyless write: its tag, if any. Without one it uses its atomic group's partition. */
   tagOf?(call: Call): string | undefined;
+  /** The command that runs this call instead, if it needs more than one operation. */
+  variantFor?(call: Call): LogCommand | undefined;
   render(outcome: Outcome, reply: RespWriter, client: RespClient): void;
 }
 

@@ -77,9 +77,10 @@ export class RequestRunner {
     else this.#take(command, call);
   }
 
-  #take(command: Command, call: Call): void {
+  #take(named: Command, call: Call): void {
     const { node, unread } = this.#client.context;
     try {
+      const command = (named.kind === "write" && named.variantFor?.(call)) || named;
       if (command.kind === "control") this.#control(command, call);
       else if (this.#transactions.isOpen) this.#transactions.queue(command, call);
       else if (

@@ -85,6 +85,9 @@ export class VerbParser {
   /** Reads an option and its value; returns the next index. */
   #option(call: Call, at: number, request: ParsedRequest): number {
     const plan = this.#optionAt(call, at);
+    // The worker of version 0.8.0 sends it to continue the undos of a child, which needs no force.
+    if (plan === undefined && this.#name === "WORKFLOW.RETRY" && isWord(call, at, "FORCE"))
+      return at + 1;
     if (plan === undefined) throw this.#unknown(call, at);
     const { name, type } = plan.field;
     if (request[name] !== undefined)

@@ -6,10 +6,16 @@ import { assert } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
 import { type Outcome, done, outcomeOf } from "../../machines/outcome.ts";
 import { type Owner, detached } from "../../machines/owner.ts";
+import { goesBack } from "../../machines/workflows/retry/cut.ts";
 import { responseOf } from "../../node/requests/request-operation.ts";
 import { tagOfRequest } from "../../node/requests/request-tags.ts";
 import type { FieldType } from "../../protocol/verbs/field.ts";
-import { type AnyRequest, holdsWork, type Verb } from "../../protocol/verbs/requests.ts";
+import {
+  type AnyRequest,
+  holdsWork,
+  type RequestOf,
+  type Verb,
+} from "../../protocol/verbs/requests.ts";
 import type { RespWriter } from "../../protocol/resp/resp-writer.ts";
 import type { VerbFacts, VerbField } from "../../protocol/verbs/verb-facts.ts";
 import { type TableVerb, verbs } from "../../protocol/verbs/verbs.ts";
@@ -38,7 +44,11 @@ export function verbCommand(verb: TableVerb): Command {
   if (facts.kind === "read" && facts.traits.waits) return waitingReadCommand(verb, base, parser);
   if (facts.kind === "read") return readCommand(verb, base, parser);
   if (facts.kind !== "write") return logCommand(verb, base, parser, facts.kind);
-  return writeCommand(verb, base, parser);
+  const write = writeCommand(verb, base, parser);
+  if (verb !== "workflow.retry") return write;
+  const goingBack = logCommand(verb, base, parser, "admin");
+  const isGoingBack = (call: Call) => goesBack(parser.parse(call) as RequestOf<typeof verb>);
+  return { ...write, variantFor: (call) => (isGoingBack(call) ? goingBack : undefined) };
 }
 
 export function commandFacts(verb: Verb, facts: VerbFacts): CommandFacts {
@@ -163,6 +173,7 @@ function logCommand(
       verb === "queue.purge" ||
       verb === "queue.retry" ||
       verb === "workflow.delete" ||
+      verb === "workflow.retry" ||
       (verb === "queue.revive" && request["task"] === undefined);
     const awaitsAnswer = verb === "workflow.ask" && request["waitMs"] !== 0;
     return {

@@ -4,6 +4,7 @@
  * docs/inside/workflows.md#retry defines the terms of this folder.
  */
 import { must } from "../../../base/assert.ts";
+import { limits } from "../../../base/limits.ts";
 import { HistoryOrder } from "../../../protocol/history-order.ts";
 import {
   type CallEvent,
@@ -14,11 +15,16 @@ import {
   labelOfCall,
   undoOfCall,
 } from "../../../protocol/workflow-history.ts";
+import { storedRefusal } from "../../error-wording.ts";
+import type { ErrorOutcome } from "../../outcome.ts";
 import { keysIn, qualifiedLabel } from "../recorded-events.ts";
 import type { RunName } from "../run-errors.ts";
-import { MapOrder } from "./map-order.ts";
+import { RunMaps } from "./run-maps.ts";
 
-/** One execution of a call. If `only` or `from` repeats the call, a new one begins. */
+/** How many calls a refusal lists. */
+export const listedCount = 8;
+
+/** One execution of a call. If the run goes back past the call, a new one begins. */
 export interface GraphCall extends CallName {
   readonly key: string;
   /** The places of its events and `started` notes, also of those that a plain retry has skipped. */
@@ -29,8 +35,8 @@ export interface GraphCall extends CallName {
   /** Absent if a worker before version 0.7.0 has recorded the call. */
   cause?: number;
   /**
-   * The rank of its cause. Without a `cause`, the rank before its first event. Infinity if the call
-   * is set aside.
+   * The rank of its cause. Without a `cause`, the rank before its first event. Infinity if that
+   * is not applied.
    */
   causeRank: number;
   /** The rank of its last event, or of the stop that dropped it. Infinity if that is not applied. */
@@ -43,12 +49,12 @@ export class CallGraph {
   readonly events: readonly HistoryEvent[];
   /** In the order of their first records. */
   readonly calls: readonly GraphCall[];
-  readonly maps: MapOrder;
-  /** The places of the events that an earlier retry has kept, and that are not reused yet. */
+  readonly maps: RunMaps;
+  /** The places of the events that a retry up to 0.8.0 has kept, and that are not reused yet. */
   readonly kept: ReadonlySet<number>;
   /**
    * For a failed run: the places that its `failed` event skips. {@link order} still has them. Every
-   * later replay skips them, so a plan must keep those whose calls it does not repeat.
+   * later replay skips them.
    */
   readonly plainSkips: ReadonlySet<number>;
   /** By call key: the repeated steps and tasks that are in doubt, and have no new event yet. */
@@ -62,8 +68,6 @@ export class CallGraph {
   readonly #undone: readonly GraphCall[];
   readonly #byKey = new Map<string, GraphCall>();
   #byLabel: Map<string, GraphCall[]> | undefined;
-  /** For each `rewind` event that has repeated results: its place, and that of the first result. */
-  readonly #repeats: { readonly place: number; readonly firstResult: number }[] = [];
   readonly #sharedNames = new Set<string>();
 
   constructor(events: readonly HistoryEvent[]) {
@@ -72,7 +76,7 @@ export class CallGraph {
       last?.event === "failed" ? events.slice(0, -1) : events,
     );
     this.events = events;
-    this.maps = new MapOrder(events);
+    this.maps = new RunMaps(events);
     this.#order = this.#applied = [...applied.keys()];
     this.kept = new Set(kept.keys());
     this.plainSkips = new Set(last?.event === "failed" ? last.skips : []);
@@ -100,14 +104,9 @@ export class CallGraph {
     return this.#order;
   }
 
-  /**
-   * Moves the events with these ranks after those of the other items of their maps, so that a cut
-   * leaves those items alone. This changes every rank, and so invalidates the previous plan's cut.
-   */
-  rankLast(ranks: readonly number[]): void {
-    if (this.maps.items.size === 0) return;
-    const changed = new Set(ranks.flatMap((rank) => this.#order[rank] ?? []));
-    this.#order = this.maps.withChangesLast(this.#applied, changed);
+  /** Only for `released-retry/`: gives the applied events other ranks. */
+  reorder(arrange: (applied: readonly number[]) => readonly number[]): void {
+    this.#order = arrange(this.#applied);
     this.#ranks = new Map(this.#order.map((place, rank) => [place, rank]));
     this.#rankCalls();
   }
@@ -181,19 +180,13 @@ export class CallGraph {
     return [...scopes].slice(1);
   }
 
-  /** Whether a retry after this call's last event has repeated a result from before that event. */
-  followsRepeat({ places }: GraphCall): boolean {
-    const last = must(places.at(-1));
-    return this.#repeats.some(({ place, firstResult }) => firstResult < last && last < place);
-  }
-
   /** Whether another call has the same type and name, so that only their order distinguishes them. */
   sharesName({ type, name }: CallName): boolean {
     return this.#sharedNames.has(`${type} ${name}`);
   }
 
   #add(event: HistoryEvent, place: number): void {
-    if (event.event === "rewind") this.#forgetRepeated(event, place);
+    if (event.event === "rewind") this.#forgetRepeated(event);
     else if (event.event === "reuse")
       for (const [index, at] of event.places.entries()) {
         const call = this.#byKey.get(keysIn(must(this.events[at]))[0] ?? "");
@@ -214,14 +207,9 @@ export class CallGraph {
   }
 
   /** Ends the executions that this retry repeats. A scope remains, since its calls may be kept. */
-  #forgetRepeated(
-    { skips, keeps, renews }: Extract<HistoryEvent, { event: "rewind" }>,
-    at: number,
-  ): void {
+  #forgetRepeated({ skips, keeps, renews }: Extract<HistoryEvent, { event: "rewind" }>): void {
     const kept = new Set(keeps);
     const repeated = new Set(skips.filter((place) => !kept.has(place)));
-    const results = [...repeated].filter((place) => isResult(must(this.events[place])));
-    if (results.length > 0) this.#repeats.push({ place: at, firstResult: lowest(results) });
     for (const call of this.#byKey.values()) {
       if (call.type === "scope" || !repeated.has(must(call.places.at(-1)))) continue;
       this.#byKey.delete(call.key);
@@ -260,14 +248,42 @@ function byLabel(calls: readonly GraphCall[]): Map<string, GraphCall[]> {
   return found;
 }
 
-function isResult(event: HistoryEvent): boolean {
-  return (
-    (event.event === "done" || event.event === "timeout") &&
-    event.type !== "scope" &&
-    event.type !== "item"
-  );
-}
-
 export function lowest(ranks: readonly number[]): number {
   return ranks.reduce((low, rank) => Math.min(low, rank), Infinity);
+}
+
+/** The one call that has this label. */
+export function namedCall<Call extends CallName>(
+  calls: { readonly targets: readonly Call[]; named(label: string): readonly Call[] },
+  { workflow, id }: RunName,
+  { label, isOfOnly = false }: { readonly label: string; readonly isOfOnly?: boolean },
+): Call | ErrorOutcome {
+  const found = calls.named(label);
+  if (found.length === 1) return must(found[0]);
+  const field: [string?] = isOfOnly ? ["a name in only"] : [];
+  if (found.length > 1) {
+    const labels = found.slice(0, listedCount).map(qualifiedLabel);
+    return storedRefusal("rewindAmbiguous", workflow, id, label, labels, ...field);
+  }
+  const labels = calls.targets
+    .slice(-listedCount)
+    .map((call) => labelOfCall(call).slice(0, limits.callNameMaxBytes));
+  return storedRefusal("rewindUnknown", workflow, id, label, labels, ...field);
+}
+
+export function hasEffect({ type }: GraphCall): boolean {
+  return type === "step" || type === "atomic" || type === "child" || type === "task";
+}
+
+/** A FatalError means that a step or task has not acted. A failed child may have finished steps. */
+export function mayHaveActed(call: GraphCall): boolean {
+  const { type, latest } = call;
+  if (latest?.event !== "error" || type === "child") return hasEffect(call);
+  return (type === "step" || type === "task") && latest.error.name !== "FatalError";
+}
+
+/** The rank at which the code received the call's outcome, or Infinity. */
+export function endRankOf({ latest, lastRank, isDropped }: GraphCall): number {
+  const hasEnded = isDropped || ["done", "error", "timeout"].includes(latest?.event ?? "");
+  return hasEnded ? lastRank : Infinity;
 }

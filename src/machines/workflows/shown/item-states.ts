@@ -13,7 +13,7 @@ export function stateOfItem(history: ShownHistory, run: RunRow, item: RecordedIt
   // An undo before the end is a part of the item's own work.
   const undone = end >= 0 && item.lastUndo > end ? undoStateOf(history, run, item) : undefined;
   if (undone !== undefined) return undone;
-  if (!isCurrent) return history.holds(item.start) ? "setAside" : "skipped";
+  if (!isCurrent) return "skipped";
   if (hasEnded) return history.callAt(end)?.event === "done" ? "done" : "failed";
   return end >= 0 || isFinished(run) ? "dropped" : "inProgress";
 }

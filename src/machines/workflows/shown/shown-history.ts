@@ -114,22 +114,6 @@ export class ShownHistory {
       .sort((a, b) => a.place - b.place);
   }
 
-  /**
-   * The events without those of items, except for one failed item of each map. Empty notes take
-   * their places, so the run's own calls keep their causes and their order.
-   */
-  outline(): HistoryEvent[] {
-    const own = new Set(this.#ofRun);
-    for (const { outer, items } of this.maps.values()) {
-      const failed = items.find(({ end }) => this.callAt(end)?.event === "error");
-      if (outer === undefined && failed !== undefined) own.add(failed.start).add(failed.end);
-    }
-    const note = { event: "values", atMs: 0 } as const;
-    return this.order.events.map((event, place) =>
-      ("type" in event || event.event === "started") && !own.has(place) ? note : event,
-    );
-  }
-
   callAt(place: number): CallEvent | undefined {
     const event = place < 0 ? undefined : this.order.events[place];
     return event !== undefined && "type" in event ? event : undefined;

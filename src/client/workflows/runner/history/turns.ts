@@ -21,10 +21,9 @@ import { Unstored } from "../../../sessions/next-operation.ts";
 import type { RunRecords } from "./run-records.ts";
 import type { Slice, Unwritten, UnwrittenEntries } from "./unwritten.ts";
 
-export type TurnEnd = Pick<
-  RequestOf<"workflow.turn">,
-  "next" | "untilMs" | "data" | "version" | "final"
-> & { readonly handled?: Handled };
+export type TurnEnd = Pick<RequestOf<"workflow.turn">, "next" | "untilMs" | "data" | "version"> & {
+  readonly handled?: Handled;
+};
 
 type Mutable<Fields> = { -readonly [Name in keyof Fields]: Fields[Name] };
 

@@ -28,9 +28,9 @@ export class AttemptRecorder {
     this.#parts = parts;
   }
 
-  /** Whether an attempt of this step has ended in this delivery without a record. */
-  hasUnrecorded(call: Call): boolean {
-    return this.#unrecorded.has(call);
+  /** The steps with an attempt that has ended in this delivery without a record. */
+  get unrecorded(): ReadonlySet<Call> {
+    return this.#unrecorded;
   }
 
   /** A step with `undoUnfinished` is recorded before it starts, in case its worker is lost. */
@@ -61,6 +61,7 @@ export class AttemptRecorder {
     if (unrecordable !== undefined) replay.fail(unrecordable);
     // A step whose outcome cannot be recorded must not start again, even after the code has ended.
     if (unrecordable !== undefined || !(await history.add(call, happened, commit))) {
+      this.#unrecorded.add(call);
       if (happened.event === "done") call.loseResult();
       else call.loseAttempt();
       if (succeeds) output?.discard();

@@ -2,7 +2,7 @@
 import type { Call } from "../calls/call-tree.ts";
 import type { Replay } from "../replay/replay.ts";
 
-/** The port through which a retry delays or demands calls (`key-renewal.ts`). */
+/** The port through which `released-retry/key-renewal.ts` delays or demands calls. */
 export interface RetryRules {
   /** The call must not start yet, since its idempotency key may belong to a later call. */
   isHeld(call: Call): boolean;

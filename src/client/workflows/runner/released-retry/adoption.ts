@@ -2,6 +2,7 @@
  * A cancel must also stop and undo the calls that a retry has set aside. The code does not make them
  * any more, so the cancel adopts them: an `adopt` note opens them without any code that awaits them.
  */
+import { limits } from "../../../../base/limits.ts";
 import {
   callOfKey,
   type HistoryEvent,
@@ -11,7 +12,7 @@ import {
 import type { HistoryWriter } from "../history/history-writer.ts";
 import type { Replay } from "../replay/replay.ts";
 import type { PastCalls } from "./past-calls.ts";
-import { noteMaxCount, type RetriedCalls } from "./retried-calls.ts";
+import type { RetriedCalls } from "./retried-calls.ts";
 
 /** Returns false if no call is left to adopt. */
 export async function maybeAdopt(
@@ -24,8 +25,12 @@ export async function maybeAdopt(
   const setAside = callsToAdopt(replay, retried.past);
   for (const place of new Set(setAside.map((each) => each.place))) {
     const keys = setAside.filter((each) => each.place === place).map(({ key }) => key);
-    for (let at = 0; at < keys.length; at += noteMaxCount)
-      await history.addOfRun({ event: "adopt", place, calls: keys.slice(at, at + noteMaxCount) });
+    for (let at = 0; at < keys.length; at += limits.noteCallsMaxCount)
+      await history.addOfRun({
+        event: "adopt",
+        place,
+        calls: keys.slice(at, at + limits.noteCallsMaxCount),
+      });
     // A call that is still not open was removed by a deploy, and its undo with it.
     for (const call of keys.filter(
       (key) => !calls.open.has(key) && mayLeaveEffect(order.events, key),

@@ -12,11 +12,11 @@ import type { Replay } from "../replay/replay.ts";
 
 /** Unless the run ends now, returns only the calls that a scope or rollback should have undone. */
 export function setAsideIn(
-  { order, scopes, calls, undos, wasRetried }: Replay,
+  { order, scopes, calls, undos, hasReleasedRetry }: Replay,
   endsRun: boolean,
 ): CallEvent[] {
   const { events } = order;
-  if (!wasRetried || (!endsRun && scopes.undone.size === 0)) return [];
+  if (!hasReleasedRetry || (!endsRun && scopes.undone.size === 0)) return [];
   const ofScopes = events.filter((event) => "type" in event).filter(({ type }) => type === "scope");
   const outerOf = new Map<string | undefined, string | undefined>(
     ofScopes.map((event) => [keyOfCall(event), event.scope]),

@@ -5,6 +5,7 @@
  * for another call. A `renew` note records the decision, and replays follow it.
  */
 import { must } from "../../../../base/assert.ts";
+import { limits } from "../../../../base/limits.ts";
 import type { CallName } from "../../../../protocol/workflow-history.ts";
 import { callText } from "../calls/asks.ts";
 import { type Call, hasUndo, stopperOf } from "../calls/call-tree.ts";
@@ -13,7 +14,7 @@ import type { HistoryWriter } from "../history/history-writer.ts";
 import type { Turns } from "../history/turns.ts";
 import type { Replay } from "../replay/replay.ts";
 import type { RetryRules } from "../work/start-gate.ts";
-import { noteMaxCount, type RetriedCalls } from "./retried-calls.ts";
+import type { RetriedCalls } from "./retried-calls.ts";
 
 interface RenewalParts {
   readonly replay: Replay;
@@ -78,7 +79,7 @@ export class KeyRenewal implements RetryRules {
     this.#held.clear();
     if (replay.end?.isAbrupt) return false;
     for (const call of undecided) {
-      if (renewed.length === noteMaxCount) break;
+      if (renewed.length === limits.noteCallsMaxCount) break;
       if (call.state === "closed") undecided.delete(call);
       // A stopped call does not start, but its undo would get the old key or a task's late result.
       const isStopped = turns.cancelRequest !== undefined || stopperOf(call) !== undefined;

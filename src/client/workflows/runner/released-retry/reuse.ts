@@ -5,6 +5,7 @@
  */
 import { must } from "../../../../base/assert.ts";
 import { TrubaError } from "../../../../base/errors.ts";
+import { limits } from "../../../../base/limits.ts";
 import type { Call, Scope } from "../calls/call-tree.ts";
 import type { HistoryWriter } from "../history/history-writer.ts";
 import type { Turns } from "../history/turns.ts";
@@ -12,7 +13,7 @@ import type { Replay } from "../replay/replay.ts";
 import type { Stops } from "../stops/stops.ts";
 import { fitsKeptEvent } from "./kept-events.ts";
 import { mixUpOf } from "./mix-ups.ts";
-import { noteMaxCount, type RetriedCalls } from "./retried-calls.ts";
+import type { RetriedCalls } from "./retried-calls.ts";
 
 interface ReuseParts {
   readonly replay: Replay;
@@ -41,7 +42,7 @@ export class Reuse {
     if (!this.#checkCalls(undecided)) return false;
     // Each event that the code receives may lead to new calls.
     for (let next; this.#checkCalls(unchecked.splice(0)) && (next = kept.first(fits));) {
-      if (note.places.length === noteMaxCount) break;
+      if (note.places.length === limits.noteCallsMaxCount) break;
       const { call, place } = next;
       if (call.inner?.stop === undefined) {
         note.places.push(place);

@@ -9,9 +9,6 @@ import { KeptEvents } from "./kept-events.ts";
 import { type PastCall, PastCalls } from "./past-calls.ts";
 import { TrialReplay } from "./trial-replay.ts";
 
-/** A note lists at most this many events or calls, so that it fits a record. */
-export const noteMaxCount = 2_000;
-
 export class RetriedCalls {
   readonly past = new PastCalls();
   /** The calls for which `key-renewal.ts` has yet to decide whether to renew the key. */
