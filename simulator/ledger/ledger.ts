@@ -103,10 +103,10 @@ export class Ledger {
     const request = { order, key, at: evidence.note(`undo of ${order.item} begins, key ${key}`) };
     const paid = typeof target === "string" ? this.effects.get(target) : this.effectOf(target);
     if (paid !== undefined && paid.order.item !== order.item)
-      evidence.mixUp({
-        call: order.call,
-        text: `the undo of ${order.item} gets ${paid.order.item}`,
-      });
+      evidence.violate(
+        "an item gets another's result",
+        `the undo of ${order.item} gets ${paid.order.item}`,
+      );
     const refunded = paid?.key ?? (target as string);
     return this.#serve(`refund of ${order.item}`, request, sender, () => {
       if (this.#refundKeys.has(key)) return;

@@ -4,7 +4,6 @@
  * is replayed by its own rules (machines/rule-levels.ts), and raised before it is served.
  * node/upgrade.ts decides when the own level begins.
  */
-import { TrubaError } from "./errors.ts";
 
 /** The level of data that states none. */
 export const firstLevel = 1;
@@ -28,9 +27,4 @@ export interface Build {
 /** A stored roster or row of version 0.4.0 has neither field. */
 export function buildOf(facts: Partial<Build>): Build {
   return { version: facts.version ?? "0.4.0", maxLevel: facts.maxLevel ?? firstLevel };
-}
-
-export function waitsForUpgrade(feature: string): TrubaError {
-  const text = `${feature} needs feature level ${maxLevel}; "truba status" shows when the upgrade finishes`;
-  return new TrubaError("NOTSUPPORTED", text);
 }

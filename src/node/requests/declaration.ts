@@ -1,6 +1,6 @@
 /** Submits the declaration of a queue to its partition, and that of a kind or workflow to all. */
 import { TrubaError } from "../../base/errors.ts";
-import { maxLevel, waitsForUpgrade } from "../../base/feature-level.ts";
+import { maxLevel } from "../../base/feature-level.ts";
 import { present } from "../../base/present.ts";
 import {
   declarationOf,
@@ -51,4 +51,9 @@ export function declare(
     const operation = declarationOperation(declaration, (slot) => partitionOf(slot) === route.id);
     route.submit(operation, all, 0, requestId);
   }
+}
+
+export function waitsForUpgrade(verb: Verb): TrubaError {
+  const text = `${verb} needs feature level ${maxLevel}; "truba status" shows when the upgrade finishes`;
+  return new TrubaError("NOTSUPPORTED", text);
 }

@@ -5,7 +5,7 @@
  */
 import { must } from "../../base/assert.ts";
 import { TrubaError, errorTable } from "../../base/errors.ts";
-import { maxLevel, waitsForUpgrade } from "../../base/feature-level.ts";
+import { maxLevel } from "../../base/feature-level.ts";
 import { limits } from "../../base/limits.ts";
 import {
   type DefinitionPage,
@@ -24,6 +24,7 @@ import { verbs } from "../../protocol/verbs/verbs.ts";
 import type { RunInfo } from "../../protocol/results/workflow-results.ts";
 import { type AnswerOf, type InputOf, runQuery } from "../routing/queries.ts";
 import { type QueryOptions, type PartitionRoute, availableOf } from "../routing/route.ts";
+import { waitsForUpgrade } from "./declaration.ts";
 
 type Name = "request" | "sessions" | "runs.search";
 

@@ -1,5 +1,6 @@
 /** Takes a run back: a read plans the cut, and one write appends it if the run is unchanged. */
 import { TrubaError } from "../../base/errors.ts";
+import { maxLevel } from "../../base/feature-level.ts";
 import { type Outcome, outcomeOf } from "../../machines/outcome.ts";
 import { cutOperation } from "../../machines/workflows/retry/cut.ts";
 import type { Operation } from "../../machines/operation.ts";
@@ -19,7 +20,9 @@ export async function goBack(
   try {
     return await submit(cutOperation(request, await route.query("runs.cut", request)));
   } catch (error) {
-    if (requestId === undefined || !(error instanceof TrubaError) || error.retryable)
+    // Below its level no such request has an outcome, and a refused one must not finish the upgrade.
+    const mayHaveOutcome = requestId !== undefined && route.level >= maxLevel;
+    if (!mayHaveOutcome || !(error instanceof TrubaError) || error.retryable)
       return outcomeOf(error);
     // The first attempt of this request may have changed the run, and so caused the refusal (P3).
     const stored = await submit(cutOperation(request));
