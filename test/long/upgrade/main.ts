@@ -266,9 +266,14 @@ async function assertRollsBack(backup: string, tag: string, config: string): Pro
 }
 
 console.log(`the released manual: All held: ${await assertManualHolds(release)} programs`);
-const ledger = [join(import.meta.dirname, "ledger-main.ts"), "--release", release];
-const programs = ["--seed", String(randomInt(2 ** 30)), "--programs", "500"];
-execFileSync(process.execPath, [...ledger, ...programs], { stdio: "inherit" });
+for (const [main, count] of Object.entries({
+  "ledger-main.ts": 500,
+  "ledger-retries-main.ts": 100,
+})) {
+  const programs = ["--seed", String(randomInt(2 ** 30)), "--programs", String(count)];
+  const ledger = [join(import.meta.dirname, main), "--release", release, ...programs];
+  execFileSync(process.execPath, ledger, { stdio: "inherit" });
+}
 console.log(
   `shared directory: All held: ${await upgradeSharedDirectory(libraryBeside(oldMain))} mails sent once`,
 );
