@@ -1,23 +1,12 @@
 /** Verbs carry JSON as text. Routes with `jsonAsValues` accept and return the values instead. */
 import { TrubaError } from "../../base/errors.ts";
 import { copiedJson } from "../../patch/json-value.ts";
-import { Field, type FieldFacts, type Fields, list, text } from "../../protocol/verbs/field.ts";
-
-/** A retry's `only` is the one JSON field that has a fixed form, and holds no user's value. */
-const callNames = list(
-  text("name of a call, as in steps"),
-  "repeat exactly these calls, and keep the outcomes of all others",
-)
-  .with({ isGuard: true })
-  .optional();
+import { Field, type FieldFacts, type Fields } from "../../protocol/verbs/field.ts";
 
 /** The fields as such a route has them: those of type `json` are any value, at any depth. */
 export function jsonValueFields(fields: Fields): Fields {
   return Object.fromEntries(
-    Object.entries(fields).map(([name, { facts }]) => [
-      name,
-      name === "only" ? callNames : new Field(asValue(facts)),
-    ]),
+    Object.entries(fields).map(([name, { facts }]) => [name, new Field(asValue(facts))]),
   );
 }
 

@@ -80,7 +80,7 @@ export class RequestRunner {
   #take(named: Command, call: Call): void {
     const { node, unread } = this.#client.context;
     try {
-      const command = (named.kind === "write" && named.variantFor?.(call)) || named;
+      const command = variantOf(named, call);
       if (command.kind === "control") this.#control(command, call);
       else if (this.#transactions.isOpen) this.#transactions.queue(command, call);
       else if (
@@ -351,4 +351,9 @@ function withoutRequestId(requestId: Buffer | undefined, call: Call): Call {
   if (requestId === undefined) return call;
   checkWriteId(requestId);
   return new CallView(call, { nameIndex: 0, firstIndex: 1, end: call.count - 2 });
+}
+
+function variantOf(command: Command, call: Call): Command {
+  if (command.kind !== "write" || command.variantFor === undefined) return command;
+  return command.variantFor(withoutRequestId(requestIdOf(command, call), call)) ?? command;
 }
