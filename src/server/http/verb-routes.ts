@@ -62,6 +62,8 @@ function verbRoute<V extends PartitionVerb>(
     ...(parts.description === undefined ? {} : { description: parts.description }),
     parameters: Object.fromEntries(names.map((name) => [name, must(request[name])])),
     ...(inQuery ? { query: rest } : {}),
+    // A retry that ignored an option would be another retry.
+    ...(verb === "workflow.retry" && { query: {} }),
     ...(kind === "read" && {
       query: { ...(inQuery && rest), ...consistencyQuery },
       // A dry run that ignored `?from=` would describe another retry.

@@ -46,7 +46,12 @@ export function verbCommand(verb: TableVerb): Command {
   if (facts.kind !== "write") return logCommand(verb, base, parser, facts.kind);
   const write = writeCommand(verb, base, parser);
   if (verb !== "workflow.retry") return write;
-  const goingBack = logCommand(verb, base, parser, "admin");
+  const goingBack = logCommand(
+    verb,
+    { ...base, name: `${base.name} with FROM or PLAN` },
+    parser,
+    "admin",
+  );
   const isGoingBack = (call: Call) => goesBack(parser.parse(call) as RequestOf<typeof verb>);
   return { ...write, variantFor: (call) => (isGoingBack(call) ? goingBack : undefined) };
 }

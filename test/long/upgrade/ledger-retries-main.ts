@@ -25,6 +25,7 @@ import { delay } from "../../../src/base/time/clock.ts";
 import { VirtualClock } from "../../../src/base/time/virtual-clock.ts";
 import { LocalChannel } from "../../../src/node/local-channel.ts";
 import type { Channel } from "../../../src/protocol/channel.ts";
+import type { RetriedCall } from "../../../src/protocol/results/workflow-results.ts";
 import type { RequestOf } from "../../../src/protocol/verbs/requests.ts";
 import { isFinished } from "../../../src/protocol/verbs/workflow-fields.ts";
 import { keepAlive } from "../../support/node-builder.ts";
@@ -50,6 +51,9 @@ async function load(root: string) {
     )),
     ...(await from<typeof import("../../../simulator/ledger/ledger-check.ts")>(
       "simulator/ledger/ledger-check.ts",
+    )),
+    ...(await from<typeof import("../../../simulator/ledger/unfolded-run.ts")>(
+      "simulator/ledger/unfolded-run.ts",
     )),
     ...(await from<typeof import("../../../simulator/ledger/program.ts")>(
       "simulator/ledger/program.ts",
@@ -139,8 +143,26 @@ async function play(plan: Plan): Promise<{ evidence: Evidence; retry: Retry | un
     if (retry.only !== undefined) throw new TrubaError("BADVALUE", "only is not an option");
     const request = without(retry, "force");
     const dryRun = await channel.call("workflow.dryrun", request);
-    if (verb === "workflow.dryrun") return dryRun;
+    if (verb === "workflow.dryrun")
+      return { ...dryRun, calls: await withNewChildren(dryRun.calls) };
     return channel.call(verb, dryRun.plan ? { ...request, plan: dryRun.plan } : request, options);
+  };
+  /** The release lists the calls of a child that a new run replaces, and its judges expect that. */
+  const withNewChildren = async (listed: readonly RetriedCall[]): Promise<RetriedCall[]> => {
+    const calls = [...listed];
+    const stepsOf = async (id: string) =>
+      (await released.unfoldedRun(db.workflows("ledger"), id)).steps ?? [];
+    for (const { workflow, id, type, name, key } of calls) {
+      if (type !== "child" || key !== "new") continue;
+      const child = (await stepsOf(id)).findLast((each) => each.name === name && each.child)?.child;
+      for (const step of child ? await stepsOf(child.id) : []) {
+        if (!["step", "task", "atomic", "child"].includes(step.type)) continue;
+        const state = step.state === "done" ? "done" : "open";
+        const call = { workflow, id: child?.id, type: step.type, name: step.name, state };
+        calls.push({ ...call, effect: "repeat", key } as RetriedCall);
+      }
+    }
+    return calls;
   };
   const ofOperator = new Proxy(channel, {
     get(_, name: keyof Channel) {

@@ -27,12 +27,9 @@ export function refusalOfRetry(tables: RunTables, run: RunRow): ErrorOutcome | u
  */
 export function continuedCalls(states: RunCallStates): GraphCall[] {
   const { graph } = states;
-  const isSkipped = (call: GraphCall): boolean =>
-    graph
-      .placesOf(call)
-      .every((place) => graph.plainSkips.has(place) || graph.events[place]?.event === "started");
   return graph.calls.filter(
-    (call) => isSkipped(call) || states.isUnreceivedFailure(call) || isBetweenAttempts(graph, call),
+    (call) =>
+      states.isSkipped(call) || states.isUnreceivedFailure(call) || isBetweenAttempts(graph, call),
   );
 }
 

@@ -94,6 +94,10 @@ const largerPrograms: Record<string, Program> = {
     ],
   },
   "an answer that hangs": { ...answer, body: { ...pay, fault: { how: "hangs", repairs: 0 } } },
+  "a run that fails after an answer, and has nothing to undo": {
+    is: "sequence",
+    of: [{ is: "step", name: "load" }, answer, { is: "step", name: "ship", fault: failing }],
+  },
   "a run that answers before and after a failure": {
     is: "sequence",
     of: [answer, pay, { ...answer, name: "confirm", body: { is: "step", name: "ship" } }],

@@ -4,10 +4,7 @@ import { present } from "../../../../base/present.ts";
 import { reasonOf, truncated } from "../../../../protocol/reason.ts";
 import { stackOf } from "../../../../protocol/stack.ts";
 import type { RecordedError } from "../../../../protocol/workflow-history.ts";
-import { FatalError } from "../../../fatal-error.ts";
 import { restoreTraits, traitsOf } from "../../../error-traits.ts";
-
-const fromRecord = Symbol("fromRecord");
 
 /** Never throws, whatever was thrown. */
 export function recordedError(thrown: unknown): RecordedError {
@@ -48,12 +45,7 @@ export function thrownError(
   const code = hasNumericCode && rules > 1 ? Number(fields.code) : fields.code;
   const error = Object.assign(new Error(), fields, present({ code }));
   if (rules >= 3) restoreTraits(error, traitsJson);
-  return Object.defineProperty(error, fromRecord, { value: true });
-}
-
-/** Whether the workflow's code has made this FatalError itself, and not received it from a call. */
-export function isOwnFatalError(error: unknown): boolean {
-  return error instanceof FatalError && !(fromRecord in error);
+  return error;
 }
 
 function short(text: string): string {

@@ -41,6 +41,8 @@ export class PastCalls {
   readonly named = new Set<string>();
   /** The places of the `failed` and `rewind` events. */
   readonly retries: number[] = [];
+  /** The places that the `failed` events skip. */
+  readonly plainSkips = new Set<number>();
   #rewind: Rewind | undefined;
   #rewindPlace = -1;
   /** For each place: the key of its call, and the cause of that call. */
@@ -135,6 +137,7 @@ export class PastCalls {
     else if (event.event === "failed") {
       this.retries.push(place);
       this.named.clear();
+      for (const at of event.skips) this.plainSkips.add(at);
     }
     this.#given.give(place);
     if (event.event === "renew" || event.event === "rewind")

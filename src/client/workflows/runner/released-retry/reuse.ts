@@ -36,8 +36,16 @@ export class Reuse {
     const { past, kept, undecided, unchecked } = retried;
     const note = { places: [] as number[], causes: [] as number[] };
     const stillStopping = new Set<Call>();
+    // Version 0.8.0 could keep the start of a failed child or task after a plain retry had dropped its
+    // end. No further end would come, so the call begins again.
+    const awaitsDroppedEnd = ({ key, inner }: Call, place: number): boolean =>
+      inner === undefined &&
+      past.plainSkips.has(place) &&
+      replay.order.events[must(replay.order.keptOf(key).at(-1))]?.event === "begun";
     const fits = (call: Call, place: number): boolean =>
-      !stillStopping.has(call) && fitsKeptEvent(call, replay.order, place);
+      !stillStopping.has(call) &&
+      !awaitsDroppedEnd(call, place) &&
+      fitsKeptEvent(call, replay.order, place);
     unchecked.length = 0;
     if (!this.#checkCalls(undecided)) return false;
     // Each event that the code receives may lead to new calls.
