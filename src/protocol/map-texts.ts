@@ -23,7 +23,7 @@ export function countsByState(counts: ItemCounts): [ItemState | "notStarted", nu
   return all.filter(([, count]) => count > 0);
 }
 
-/** Items from before a retry may be missing from the map's present list. */
+/** Items from before going back may be missing from the map's present list. */
 export function isInTotal(state: ItemState | "notStarted"): boolean {
   return state !== "skipped";
 }

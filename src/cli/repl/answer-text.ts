@@ -8,6 +8,7 @@ import { durationText } from "../../base/time/duration.ts";
 import { responseIn } from "../../client/resp/resp-responses.ts";
 import type { QueueHealth, TaskFailure } from "../../protocol/results/queue-results.ts";
 import { RespError, type RespReply } from "../../protocol/resp/resp-reply.ts";
+import type { DryRun } from "../../protocol/retry-preview.ts";
 import { runStates } from "../../protocol/verbs/workflow-fields.ts";
 import { heartbeatText, placeText } from "../commands/node-commands.ts";
 import { cellText, momentText, pairsText, tableText, type Column } from "../output.ts";
@@ -52,8 +53,12 @@ export function answerOf(request: TypedRequest, reply: RespReply, screen: Screen
   if (reply instanceof RespError) return errorAnswer(reply.text === "" ? reply.code : reply.text);
   if (request.verb === "WHERE") return { text: placeText(reply), succeeded: true };
   if (request.verb === "HEARTBEAT") return { text: heartbeatText(reply), succeeded: true };
-  if (request.verb === "workflow.dryrun")
-    return { text: dryRunText(responseIn(reply) as never, runOf(request)), succeeded: true };
+  if (request.verb === "workflow.dryrun") {
+    const dryRun = responseIn(reply) as DryRun;
+    const advice =
+      dryRun.plan && `\nTo go back as listed, retry with PLAN ${cellText(dryRun.plan)}`;
+    return { text: dryRunText(dryRun, runOf(request)) + (advice ?? ""), succeeded: true };
+  }
   if (request.verb === "workflow.item")
     return {
       text: itemText(responseIn(reply) as never, replDialect(runOf(request))),

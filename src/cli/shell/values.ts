@@ -79,13 +79,15 @@ export function checkTaskName(
 /** Throws CommandFailure unless a retry names one run, a state, or the exhausted runs. */
 export function checkRetried({ name }: ShellVerb, values: Values): void {
   if (name !== "workflow.retry") return;
-  const { workflow, id, state, from, only, force, exhausted } = values;
+  const { workflow, id, state, from, plan, exhausted } = values;
   if (exhausted === true) {
-    if ((id ?? state ?? from ?? only ?? force) === undefined) return;
-    throw badUsage("--exhausted accepts a WORKFLOW, but no ID, --state, --only, --from or --force");
+    if ((id ?? state ?? from ?? plan) === undefined) return;
+    throw badUsage("--exhausted accepts a WORKFLOW, but no ID, --state, --from or --plan");
   }
   if (workflow === undefined) throw badUsage("give WORKFLOW, or --exhausted");
   if ((id === undefined) === (state === undefined)) throw badUsage("give either ID or --state");
+  if (state !== undefined && plan !== undefined)
+    throw badUsage("a plan fits only one run; give its ID, or confirm --state with --yes");
   if (state === "waiting" && from === undefined) throw badUsage("--state waiting needs --from");
 }
 

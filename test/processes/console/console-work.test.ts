@@ -154,6 +154,7 @@ suite(
           await emit(markup);
         });
         await ctx.task("review", "reviews", "text");
+        await ctx.waitFor("published");
       });
       await agents.start(undefined, { id: "7", group: "7" });
       await ui.visit("workflows/agent/7");
@@ -162,13 +163,19 @@ suite(
       seen.open();
       await ui.sees("the task review, in the queue reviews");
       await ui.button("Go back to step answer").click();
+      await ui.sees('"review" is an unfinished task');
+      await ui.submit("Close");
+      await (await db.queue("reviews").pop())?.ack();
+      await ui.sees("the signal published");
+      await ui.button("Go back to step answer").click();
       await ui.submit("Go back anyway");
       await output.getByText(`Answer 2: ${markup}`).waitFor();
       assert.deepEqual(await output.allTextContents(), ['{"found":3}\n', `Answer 2: ${markup}`]);
       const states = ui.page.locator(".timeline .badge");
-      await states.nth(4).waitFor();
+      await states.nth(5).waitFor();
       assert.deepEqual(await states.allInnerTexts(), [
         "done",
+        "skipped",
         "skipped",
         "skipped",
         "done",
@@ -180,7 +187,7 @@ suite(
       await db.queue("reviews").delete();
     });
 
-    test("shows a map as one row, and retries one of its items and then the others", async () => {
+    test("shows a map as one row, and retries its failed items", async () => {
       const { db, ui } = shared;
       const payrolls = db.workflows("payroll");
       const people = [markup, ...Array.from({ length: 29 }, (_, at) => `p${at}`)];
@@ -202,15 +209,14 @@ suite(
       await ui.seesRows("Items", ["p24", "p25"]);
       await ui.page.getByLabel("Key of an item").fill(markup);
       await ui.button("Find").click();
-      await ui.button("Retry this item").click();
-      await ui.submit("Retry");
-      await ui.reports("Retrying the run may.");
-      await assert.rejects(payrolls.result("may"), /26 of 30/);
-      assert.deepEqual(paid.slice(3), [markup]);
+      await ui.sees(`pay/${markup}/transfer`);
+      assert.equal(await ui.page.getByRole("button", { name: /Retry|Go back/ }).count(), 0);
       await ui.link("may").click();
+      await ui.button("Go back to map pay").click();
+      await ui.sees("30 calls may take effect twice");
+      await ui.submit("Close");
       await ui.button("Retry").click();
-      await ui.page.getByText("and 21 more in the map pay").waitFor();
-      assert.ok(await ui.page.getByRole("checkbox", { name: "pay map" }).isChecked());
+      await ui.page.getByText("and 22 more in the map pay").waitFor();
       await ui.submit("Retry");
       await ui.sees("30 done");
       assert.deepEqual(paid.toSorted(), people.toSorted());
