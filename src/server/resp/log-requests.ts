@@ -88,7 +88,8 @@ export class LogRequests {
       tag = queue.expect(answer, request.overdue);
       this.#begin(request, requestId, tag);
     }
-    if (request.onlyReads !== true) this.#client.order.noteWritten(request.scope);
+    if (request.onlyReads !== true || request.overdue === unconfirmedWrite)
+      this.#client.order.noteWritten(request.scope);
     this.#client.order.writeAnywhere();
   }
 

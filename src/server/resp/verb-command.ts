@@ -178,7 +178,6 @@ function logCommand(
       verb === "queue.purge" ||
       verb === "queue.retry" ||
       verb === "workflow.delete" ||
-      verb === "workflow.retry" ||
       (verb === "queue.revive" && request["task"] === undefined);
     const awaitsAnswer = verb === "workflow.ask" && request["waitMs"] !== 0;
     return {
@@ -194,6 +193,8 @@ function logCommand(
         onlyReads: true,
         answerMaxBytes: limits.valueMaxBytes,
       }),
+      // Going back begins with a read, which must see the earlier writes, and ends with a write.
+      ...(verb === "workflow.retry" && { waits: true, onlyReads: true, holdsWrites: true }),
       begin: (requestId, sink, tag) =>
         requests.submit(
           verb,
