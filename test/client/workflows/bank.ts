@@ -1,4 +1,4 @@
-/** A bank that honours idempotency keys, and the ways in which people write a payroll for it. */
+/** A workshop with a bank that honours idempotency keys. */
 import type { StepContext, WorkflowContext } from "../../../src/index.ts";
 import { workshop } from "./workshop.ts";
 
@@ -25,36 +25,4 @@ export async function bankWorkshop() {
   return { ...w, bank };
 }
 
-export async function withAlert<T>(ctx: WorkflowContext, work: Promise<T>): Promise<T> {
-  try {
-    return await work;
-  } catch (error) {
-    await ctx.step("alert", () => {});
-    throw error;
-  }
-}
-
 export const people = [0, 1, 2, 3, 4, 5, 6, 7];
-
-type Pay = (person: number) => Promise<unknown>;
-
-/** Works on at most `count` people at a time, and throws at the end if one has failed. */
-const limited = (count: number) => async (pay: Pay) => {
-  const waiting = [...people];
-  const results: unknown[] = [];
-  let failedCount = 0;
-  const lane = async () => {
-    for (let person; (person = waiting.shift()) !== undefined;)
-      results[person] = await pay(person).catch(() => failedCount++);
-  };
-  await Promise.all(Array.from({ length: count }, lane));
-  if (failedCount > 0) throw new Error(`${failedCount} payments have failed`);
-  return results;
-};
-
-export const payrolls = {
-  all: (pay: Pay) => Promise.all(people.map((person) => pay(person))),
-  allSettled: limited(people.length),
-  limiter: limited(3),
-  loop: limited(1),
-};

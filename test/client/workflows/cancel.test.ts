@@ -244,3 +244,27 @@ describe("the delay and timeout of a run", () => {
     assert.deepEqual([(await w.after()).state, w.ran], ["cancelled", ["a"]]);
   });
 });
+
+test("the dry run of a cancel lists the undos that it then runs, those of a child included", async () => {
+  await using w = await workshop();
+  w.db.workflows("part").work((ctx) => undoable(ctx, w.ran, "inner").then(() => ctx.waitFor("go")));
+  await w.deploy(async (ctx) => {
+    await undoable(ctx, w.ran, "undone").then(() => ctx.rollback());
+    await undoable(ctx, w.ran, "outer");
+    await ctx.step("plain", () => {});
+    await ctx.child("part", "part");
+  });
+  await w.start();
+  const { undos, omitted } = await w.runs.cancelDryRun("r");
+  assert.deepEqual(
+    [undos.map((call) => `${call.workflow} ${call.name}`), omitted],
+    [["w outer", "part inner"], 0],
+  );
+  assert.equal((await w.after("1m")).state, "waiting");
+  await w.runs.cancel("r");
+  await w.after("1m");
+  assert.deepEqual(
+    [w.ran.slice(4), (await w.runs.cancelDryRun("r")).undos],
+    [["undo inner", "undo outer"], []],
+  );
+});

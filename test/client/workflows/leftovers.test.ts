@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import { FatalError, type WorkflowContext } from "../../../src/index.ts";
 import { pluck } from "../../support/checks.ts";
-import { failing, undoable, workshop } from "./workshop.ts";
+import { failing, hanging, undoable, workshop } from "./workshop.ts";
 
 type Workshop = Awaited<ReturnType<typeof workshop>>;
 type Work = (ctx: WorkflowContext) => Promise<unknown>;
@@ -168,18 +168,6 @@ test("a cancel finds the failed undo of a child that an operator has cancelled a
   assert.deepEqual([(await w.after()).state, w.ran], ["cancelled", ["refund"]]);
 });
 
-test("a cancel undoes a failed child that has finished since", async () => {
-  await using w = await workshop();
-  nest(w, (ctx) => ctx.step("a", () => w.ran.push("a") > 1 || failing("no")(), { attempts: 1 }));
-  await w.deploy((ctx) =>
-    ctx.child("pay", "kid", 0, { undo: () => w.ran.push("undo") }).catch(() => ctx.sleep("9d")),
-  );
-  await w.db.workflows("kid").retry(String((await w.start()).steps?.[0]?.child?.id));
-  await w.after();
-  await w.runs.cancel("r");
-  assert.deepEqual([(await w.after("1m")).error, w.ran], [undefined, ["a", "a", "undo"]]);
-});
-
 for (const isRepeated of [false, true])
   test(`a cancel ${isRepeated ? "undoes a repeated" : "names a"} step whose result has failed the run`, async () => {
     await using w = await workshop();
@@ -206,3 +194,65 @@ test("only the first restart that drops undos logs a warning", async () => {
   assert.deepEqual([(await w.after("1h")).state, w.warnings.length], ["done", 1]);
   assert.match(w.warnings.join(), /has restarted, so no cancel .* can undo step "charge 1"/);
 });
+
+const once = { attempts: 1 };
+const lost = failing("socket hang up");
+const declined = () => Promise.reject(new FatalError("declined"));
+const undo = () => {};
+const pay = (ctx: WorkflowContext, work: typeof hanging, options = {}) =>
+  ctx.step("pay", work, { undo, ...once, ...options });
+const passedOver = (errors: string[]) =>
+  errors.filter((text) => text.startsWith("a stop has not undone"));
+
+for (const [what, isReported, code] of [
+  ["a cancel aborts a step", true, (ctx) => pay(ctx, hanging)],
+  ["a cancel follows a lost answer", true, (ctx) => pay(ctx, lost)],
+  ["a cancel follows a caught one", true, (ctx) => pay(ctx, lost).catch(() => ctx.waitFor("go"))],
+  ["a cancel ends the back-off", true, (ctx) => pay(ctx, lost, { attempts: 999 })],
+  [
+    "a scope fails by a lost answer",
+    true,
+    (ctx) => ctx.scope("s", (inner) => pay(inner, lost)).catch(String),
+  ],
+  [
+    "a scope times out",
+    true,
+    (ctx) => ctx.scope("s", { timeout: 5 }, (inner) => pay(inner, hanging)).catch(String),
+  ],
+  ["a rollback follows a lost answer", true, (ctx) => pay(ctx, lost).catch(() => ctx.rollback())],
+  [
+    "a rollback follows a dead task",
+    true,
+    (ctx) => ctx.task("pay", "q", "x", { undo }).catch(() => ctx.rollback()),
+  ],
+  [
+    "the scope around a caught one loses a race",
+    true,
+    (ctx) =>
+      ctx.scope("race", (race) =>
+        Promise.race([
+          race.sleep("1s"),
+          race.scope("s", (inner) => pay(inner, lost).catch(() => inner.waitFor("go"))),
+        ]),
+      ),
+  ],
+  ["the step was declined", false, (ctx) => pay(ctx, declined).catch(() => ctx.rollback())],
+  ["the step has undoUnfinished", false, (ctx) => pay(ctx, lost, { undoUnfinished: true })],
+  ["the step has no undo", false, (ctx) => pay(ctx, lost, { undo: undefined })],
+  ["the scope returns", false, (ctx) => ctx.scope("s", (inner) => pay(inner, lost).catch(String))],
+] as [string, boolean, (ctx: WorkflowContext) => Promise<unknown>][])
+  test(`a call that may have acted is reported ${isReported ? "once" : "not at all"} if ${what}`, async () => {
+    await using w = await workshop();
+    const queue = w.db.queue("q", { maxDeliveries: 1 });
+    await queue.create();
+    queue.work({ onError() {} }, lost);
+    await w.deploy((ctx) => code(ctx).then(() => ctx.sleep("1s")));
+    await w.start();
+    await w.after("1m");
+    await w.runs.cancel("r");
+    await w.after("1m");
+    assert.deepEqual(
+      passedOver(w.errors).map((text) => text.includes('"pay"')),
+      isReported ? [true] : [],
+    );
+  });

@@ -153,3 +153,48 @@ describe("restart", () => {
     assert.equal(await result, 3);
   });
 });
+
+test("a signal reaches a wait by the name that get shows, also with schemas and after a replay", async () => {
+  const contract = workflow("w", { signals: { signed: z.string(), declined: z.string() } });
+  await using w = await workshop(contract);
+  const contracts = w.db.workflows(contract);
+  contracts.work({ cacheRuns: 0 }, (ctx) =>
+    ctx.map("sign", ["ann", "bob"], { key: String }, async (item) => [
+      await item.waitFor(["declined", "signed"]),
+      await item.waitFor("signed"),
+      await item.waitFor("signed"),
+    ]),
+  );
+  await w.start();
+  for (const name of [
+    "sign/bob/signed",
+    "sign/bob/signed",
+    "sign/bob/signed#2",
+    "signed",
+    "signed",
+    "signed#2",
+  ]) {
+    await contracts.signal(
+      "r",
+      (name === "signed#2" ? "sign/ann/signed#2" : name) as "signed",
+      name,
+    );
+    await w.after();
+  }
+  assert.deepEqual((await w.after()).result, [
+    [{ name: "signed", value: "signed" }, "signed", "signed#2"],
+    [{ name: "signed", value: "sign/bob/signed" }, "sign/bob/signed", "sign/bob/signed#2"],
+  ]);
+  await assert.rejects(contracts.signal("r", "sign/bob/signed", 1 as never), { code: "BADVALUE" });
+  await assert.rejects(contracts.signal("r", "bob/signed" as "signed", ""), /has no signal/);
+});
+
+test("a signal whose own name has slashes keeps its type and its schema", async () => {
+  const definition = workflow("w", { signals: { "a/b/c": z.number(), c: z.string() } });
+  await using w = await workshop(definition);
+  const runs = w.db.workflows(definition);
+  runs.work((ctx) => ctx.waitFor("a/b/c"));
+  await w.start();
+  await runs.signal("r", "a/b/c", 1);
+  assert.equal((await w.after()).result, 1);
+});
