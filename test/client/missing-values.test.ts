@@ -43,7 +43,7 @@ suite("an option without a value", () => {
         ["state keepDelayed", (given) => jobs.purge(given)],
         ["state", (given) => jobs.cancel(task, given)],
         ["state to", (given) => jobs.move(task, given)],
-        ["only from dryRun", (given) => runs.retry("r", given)],
+        ["from plan dryRun", (given) => runs.retry("r", given)],
         ["ifHash dryRun", (given) => document.put("new", given)],
         ["ifHash dryRun", (given) => document.patch([], given)],
         [conditions, (given) => db.atomic((all) => void all.records().set("k", "new", given))],

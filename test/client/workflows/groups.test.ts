@@ -58,11 +58,11 @@ suite("groups of runs", () => {
     for (const name of "abc") await w.end(name, "fail");
     const requests = [
       w.runs.retry("{g}a"),
-      w.runs.retry("{g}b", { from: "begin" }),
+      w.runs.retry("{g}b", { from: "fail" }),
       w.runs.cancel("{g}c"),
     ];
     assert.deepEqual(await w.settled(Promise.all(requests)), []);
-    assert.deepEqual(await w.end("d"), ["fail a", "b", "fail b", "undo c", "e"]);
+    assert.deepEqual(await w.end("d"), ["fail a", "fail b", "undo c", "e"]);
     await w.end("e");
     assert.deepEqual(await w.settled(w.runs.retry("{g}a")), ["fail a"]);
   });

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { withLimits } from "../../../simulator/cluster/small-limits.ts";
+import { must } from "../../../src/base/assert.ts";
 import { limits } from "../../../src/base/limits.ts";
 import { workflow, type WorkflowContext } from "../../../src/index.ts";
 import { byRound } from "../../support/round.ts";
@@ -107,33 +108,45 @@ suite("a map whose results grow", () => {
 suite("several large maps", () => {
   scaledTest("going back is refused unless the repeated items fit", "step", async (w) => {
     w.bank.resultBytes = 380;
-    await w.deploy((ctx) => payAll(w, ctx).then(() => ctx.waitFor("go")), { as });
+    const pay = (ctx: WorkflowContext, n: number) => w.pay(ctx, n, false);
+    await w.deploy(
+      async (ctx) => {
+        await ctx.map("pay", people, { key, concurrency }, pay);
+        await w.pay(ctx, -1, false);
+        await ctx.waitFor("go");
+      },
+      { as },
+    );
     await w.start();
+    const goBack = async (from: string) => {
+      const { plan } = await w.runs.retry("r", { from, dryRun: true });
+      await w.runs.retry("r", { plan: must(plan) });
+    };
     let refusal: Error | undefined;
     let rounds = 0;
     while (refusal === undefined) {
       const { state, error } = await w.settled();
       assert.deepEqual(
         [state, error, w.paid().length],
-        ["waiting", undefined, ++rounds * people.length],
+        ["waiting", undefined, ++rounds * (people.length + 1)],
       );
-      refusal = await w.runs.retry("r", { from: "pay" }).then(
+      refusal = await goBack("pay").then(
         () => undefined,
         (thrown: Error) => thrown,
       );
     }
     assert.ok(rounds > 1, refusal.message);
     assert.match(refusal.message, /would start \d+ items again/);
-    await assert.rejects(w.runs.retry("r", { from: "pay", dryRun: true }), {
+    await assert.rejects(w.runs.retry("r", { from: "pay" }), {
       message: refusal.message,
     });
-    await w.runs.retry("r", { from: `pay/${key(0)}` });
+    await goBack("transfer");
     assert.deepEqual(
       [(await w.settled()).state, w.paid().length],
-      ["waiting", rounds * people.length + 1],
+      ["waiting", rounds * (people.length + 1) + 1],
     );
     await w.runs.cancel("r");
-    assert.deepEqual([(await w.settled()).state, w.refunded()], ["cancelled", people]);
+    assert.equal((await w.settled()).state, "cancelled");
   });
 
   scaledTest("maps that cannot fit together are refused before any work", "step", async (w) => {

@@ -29,12 +29,12 @@ export async function payroll(kind: (typeof kinds)[number]) {
     bank,
     paid: () => paid.toSorted((a, b) => a - b),
     refunded: () => refunded.toSorted((a, b) => a - b),
-    pay(ctx: WorkflowContext, person: number): Promise<unknown> {
-      const undo = () => refunded.push(person);
-      if (kind === "task") return ctx.task("transfer", transfers, person, { undo });
-      if (kind === "child") return ctx.child("transfer", "transfer", person, { undo });
+    pay(ctx: WorkflowContext, person: number, hasUndo = true): Promise<unknown> {
+      const undoing = hasUndo ? { undo: () => refunded.push(person) } : {};
+      if (kind === "task") return ctx.task("transfer", transfers, person, undoing);
+      if (kind === "child") return ctx.child("transfer", "transfer", person, undoing);
       return ctx.step("transfer", () => transfer(person), {
-        undo,
+        ...undoing,
         attempts: bank.attempts,
         backoff: { first: 1, max: 1 },
       });

@@ -146,34 +146,6 @@ suite("the stop of a running task", () => {
     await w.after("1m");
   });
 
-  for (const isCancelled of [false, true])
-    test(`after going back, ${isCancelled ? "a cancel undoes" : "the next push waits for"} the running task`, async () => {
-      await using w = await shop();
-      w.shipIn(5_000, 2);
-      await w.deploy((ctx) => w.ship(ctx));
-      await w.start();
-      await w.runs.retry("r", { from: "ship" });
-      await w.after("1s");
-      if (isCancelled) await w.cancel();
-      await w.after("10s");
-      const next = isCancelled ? ["recall parcel"] : ["start", "shipped"];
-      assert.deepEqual(w.ran, ["start", "shipped, aborted", ...next]);
-    });
-
-  test("a cancel names a task whose handler was given up after going back", async () => {
-    await using w = await shop();
-    w.shipIn(60_000);
-    await w.deploy((ctx) => w.ship(ctx));
-    await w.start();
-    await w.runs.retry("r", { from: "ship" });
-    await w.after("40s");
-    await w.cancel();
-    assert.match(
-      String((await w.after("1m")).error?.message),
-      /not undone: task "ship" \(it was given up/,
-    );
-  });
-
   test("a task keeps its idempotency key over retries after a stop and after a failure", async () => {
     await using w = await shop();
     await w.deploy((run) => run.scope("s", { timeout: "5s" }, (ctx) => w.ship(ctx)));
@@ -191,21 +163,22 @@ suite("the stop of a running task", () => {
     assert.deepEqual([...keys], [(await w.pop()).idempotencyKey]);
   });
 
-  test("a task is pushed again if going back takes back its stop", async () => {
+  test("a run goes back to a scope only once that has stopped its task", async () => {
     await using w = await shop();
     await w.deploy((run) =>
-      run.scope("s", { timeout: "5s" }, (ctx) =>
-        Promise.all([w.ship(ctx), ctx.sleep("1s").then(() => ctx.step("note", () => 1))]),
-      ),
+      run.scope("s", { timeout: "5s" }, (ctx) => ctx.task("ship", shipping, "pear")),
     );
     await w.start();
     const first = await w.pop();
     await w.after("5s");
-    await w.runs.retry("r", { from: "note" });
+    await assert.rejects(w.runs.retry("r", { from: "s", dryRun: true }), /an unfinished task/);
     await first.nack({ delay: 0 });
     await w.after();
+    const { plan } = await w.runs.retry("r", { from: "s", dryRun: true });
+    await w.runs.retry("r", { plan: must(plan) });
+    await w.after();
     await (await w.pop()).ack({ result: "parcel" });
-    assert.deepEqual((await w.after()).result, ["parcel", 1]);
+    assert.deepEqual((await w.after()).result, "parcel");
   });
 
   test("the request to an HTTP handler has the key, and its answer is awaited", async () => {
@@ -289,18 +262,6 @@ suite("undoUnfinished of a task", () => {
         isUndone ? ["recall undefined", task?.idempotencyKey] : [],
       );
     });
-
-  test("a push that was skipped without its reply counts as unfinished", async () => {
-    await using w = await shop();
-    await w.deploy((ctx) => w.ship(ctx, { undoUnfinished: true }));
-    await w.start();
-    const task = await w.pop();
-    await w.runs.retry("r", { from: "ship" });
-    await task.nack({ delay: 0 });
-    await w.after();
-    await w.cancel();
-    assert.deepEqual(w.undoKeys, [task.idempotencyKey]);
-  });
 
   test("a task does not inherit the option from its scope", async () => {
     await using w = await shop();

@@ -56,7 +56,11 @@ for (const way of ways)
         assert.equal(number, types.push(type));
         assert.equal(value, type === "value" ? "é".repeat(25_000) : undefined);
         if (number === 20) read.open();
-        if (number === 21) await runs.retry(id, { from: "ask" });
+        if (number === 21) {
+          await until(async () => (await runs.get(id)).state === "waiting");
+          const { plan } = await runs.retry(id, { from: "ask", dryRun: true });
+          await runs.retry(id, { plan: must(plan) });
+        }
         if (number === 43) await runs.signal(id, "approved");
       }
       const attempt = [...Array.from({ length: 20 }, () => "value"), "commit"];
