@@ -74,20 +74,26 @@ test("a declined card stays declined if the code rethrows its error after a fail
 });
 
 for (const by of kinds)
-  test(`a failed ${by} beside a failure that stays is continued, as the dry run says`, async () => {
+  test(`a failed ${by} beside a failure that stays goes on only after a deploy, as the dry run warns`, async () => {
     await using w = await shop();
     w.bank.losing = new Set(["ann", "bob"]);
-    await w.runUntil("failed", (ctx) =>
-      Promise.all([
-        withAlert(ctx, w.pay(ctx, "ann")),
-        ctx.sleep(50).then(() => w.pay(ctx, "bob", { by })),
-      ]),
-    );
+    const code =
+      (onFailure?: () => void): WorkflowFunction =>
+      (ctx) =>
+        Promise.all([
+          withAlert(ctx, w.pay(ctx, "ann")).catch(onFailure),
+          ctx.sleep(50).then(() => w.pay(ctx, "bob", { by })),
+        ]);
+    await w.runUntil("failed", code());
     w.bank.recover();
-    assert.equal(listed(await w.dryRun()).at(-1), "bob repeat same");
+    const dryRun = await w.dryRun();
+    assert.equal(listed(dryRun).at(-1), "bob repeat same");
+    assert.match(dryRun.warning ?? "", /the run fails again and repeats nothing/);
+    assert.deepEqual([(await w.retry()).error?.message, w.bank.asked], ["no answer for ann", []]);
+    await w.deploy(code(() => {}));
     assert.deepEqual(
-      [(await w.retry()).error?.message, w.bank.asked, w.bank.paid],
-      ["no answer for ann", ["bob"], ["ann", "bob"]],
+      [(await w.retry()).state, w.bank.asked, w.bank.paid],
+      ["done", ["bob"], ["ann", "bob"]],
     );
   });
 
