@@ -97,3 +97,33 @@ test("a task is pushed again if only has kept a push whose reply an earlier retr
   await world.clock.advance("10m");
   assert.deepEqual([(await runs.get("r")).state, ...keys], ["done", "key"]);
 });
+
+for (const [price, suffix] of [
+  [10, ""],
+  [11, "-1"],
+] as const)
+  test(`a failed step after from gets ${suffix ? "a new" : "its former"} key if the price of 10 becomes ${price}`, async () => {
+    const events = [
+      event("step", "quote", { event: "done", cause: -1, value: 10 }),
+      event("step", "charge", { event: "error", error, cause: 0 }),
+      { event: "rewind", atMs: 1, rules: 3, place: 0, skips: [0, 1], renews: ["step 1 quote"] },
+    ];
+    await using opened = await upgraded(events, async (ctx) => {
+      await ctx.step("quote", () => price);
+      return ctx.step("charge", ({ key }) => key);
+    });
+    await opened.world.clock.advance("1m");
+    assert.equal(String(await opened.runs.result("r")).split(".step.")[1], `charge.1${suffix}`);
+  });
+
+test("a run fails before a second call of a kept name could get the outcome of the first", async () => {
+  const done: string[] = [];
+  await using opened = await upgraded(alerted, async (ctx) => {
+    await ctx.step("charge", () => {}).catch(() => ctx.step("ticket", () => {}));
+    for (const name of ["ann", "bob"]) await ctx.step("audit", () => done.push(name));
+  });
+  await opened.world.clock.advance("1m");
+  const { state, error } = await opened.runs.get("r");
+  assert.deepEqual([state, ...done], ["failed"]);
+  assert.match(String(error?.message), /has matched step "audit" by its name/);
+});
