@@ -95,7 +95,7 @@ export class Model {
     this.#settlesLosers ||= event.settlesLosers === true;
     this.#hasRules3 ||= event.rules === 3;
     if (event.event === "started" && event.lost === undefined) add(event.call, 1);
-    if (event.event === "rewind" || event.event === "renew")
+    if (event.event === "rewind")
       for (const key of event.renews) {
         this.#unfinished.delete(key);
         this.#thrown.delete(key);
@@ -123,12 +123,6 @@ export class Model {
     const call = "type" in event ? this.#giveToCall(event) : undefined;
     await this.#rest();
     return call;
-  }
-
-  /** A cancel takes over a call of an earlier pass. No code awaits it. */
-  adopt({ type, key, leaf, path, scope: { undoesUnfinished } }: ModelCall): void {
-    const scope = { ...this.#run, undoesUnfinished };
-    this.#ask(type, { leaf, path, scope }, Number(key.split(" ")[1])).promise.catch(() => {});
   }
 
   /** Whether a scope or a rollback has begun to stop this call. */
@@ -385,7 +379,6 @@ export class Model {
 
   #abandon(call: ModelCall, error: Error | undefined): void {
     this.open.delete(call);
-    // After going back, the key may have been that of another call with the same name.
     const isInDoubt =
       (this.#unfinished.get(call.key) ?? 0) > 0 || (this.#hasRules3 && this.#thrown.has(call.key));
     const isUnfinished = isInDoubt && call.events.at(-1)?.event !== "done";

@@ -2,13 +2,7 @@
 import assert from "node:assert/strict";
 import { isDeepStrictEqual } from "node:util";
 import { must } from "../../../../src/base/assert.ts";
-import {
-  type CallEvent,
-  type CallName,
-  type HistoryEvent,
-  keyOfCall,
-  labelOfCall,
-} from "../../../../src/protocol/workflow-history.ts";
+import type { CallEvent, HistoryEvent } from "../../../../src/protocol/workflow-history.ts";
 import { Model, type ModelCall } from "./random-model.ts";
 import type { Input } from "./random-program.ts";
 
@@ -27,6 +21,8 @@ export interface Life {
   readonly starts: Start[];
   /** By the place of a step's result: the attempt that the writing worker ran last. */
   readonly recorded: Map<number, Start>;
+  /** By the place of a `rewind` event: the key of the call that the operator has named. */
+  readonly targets: Map<number, string>;
 }
 
 export interface Start {
@@ -56,8 +52,8 @@ export interface Run {
   readonly id: string;
   readonly lives: Life[];
   readonly signals: SentSignal[];
-  /** What `onError` has received about the calls that a retry has matched or set aside. */
-  readonly reports: string[];
+  /** The keys of the calls to which the run has gone back, until a worker receives that event. */
+  readonly targets: string[];
   /** The node has acknowledged a cancel. */
   isCancelled: boolean;
 }
@@ -70,32 +66,28 @@ export async function checkRuns(
   runs: ReadonlyMap<string, Run>,
 ): Promise<Map<string, (number | undefined)[]>> {
   const tasks = new Map<string, (number | undefined)[]>();
-  const keys = new Set<string>();
-  const keyed = new Set<string>();
-  for (const [name, { id, lives, signals, reports }] of runs) {
+  /** By idempotency key: the call that has used it. */
+  const owners = new Map<string, string>();
+  for (const [name, { id, lives, signals }] of runs) {
     const unused = [...signals];
-    const reportable = new Set<string>();
     for (const [restarts, life] of lives.entries()) {
       checkKeysAfterRewinds(life);
-      for (const { type, path, key: own, at, ends, stamp } of life.starts) {
-        const key = `${own} ${lastRewind(life, at)}`;
-        const call = `${name} ${restarts} ${lastRewind(life, at)} ${type} ${path}`;
+      const keys = new Map<string, string>();
+      for (const { type, path, key, at, ends, stamp } of life.starts) {
+        const call = `${name} ${restarts} ${type} ${path}`;
         const first = life.starts.find((each) => each.path === path && each.ends === ends);
         assert.equal(stamp, first?.stamp, `the time or UUID before ${call} has changed`);
         assert.ok(ends < life.ends.length, `${call} started after the end of its run`);
         // The undo of an unfinished step has that step's key.
-        if (keyed.has(`${call} ${key}`) || (type === "undo" && key.includes(".step."))) continue;
-        assert.ok(!keyed.has(call), `the key of ${call} has changed`);
-        assert.ok(!keys.has(key), `${call} has the key of another call`);
-        keyed.add(call).add(`${call} ${key}`);
-        keys.add(key);
+        if (type === "undo" && key.includes(".step.")) continue;
+        const former = keys.getOrInsert(`${call} ${lastRewind(life, at)}`, key);
+        assert.equal(key, former, `the key of ${call} has changed`);
+        assert.equal(owners.getOrInsert(key, call), call, `${call} has the key of another call`);
       }
       const calls = new Map<HistoryEvent, ModelCall>();
-      const former: FormerCall[] = [];
       const counts = new Map<string, number | undefined>();
       for (const ends of life.ends.keys()) {
-        const made = await checkPass(life, ends, { calls, former }, runs);
-        for (const text of reportableAt(life, ends, made)) reportable.add(text);
+        const made = await checkPass(life, ends, calls, runs);
         for (const { type, path, events } of made) {
           const outcome = events.at(-1)?.event;
           const count = outcome === undefined ? undefined : Number(outcome === "done");
@@ -131,91 +123,64 @@ export async function checkRuns(
           );
         }
     }
-    for (const report of reports) {
-      const named = report.match(/\w+ "[^"]+" (\(a retry has set it aside\)|by its name)/g) ?? [];
-      assert.ok(named.length > 0 && named.every((text) => reportable.has(text)), report);
-    }
   }
   return tasks;
 }
 
-/**
- * The calls that a report may name at this end, in its words. One is set aside if a retry has skipped
- * its events, and it has no result now. A name is doubtful if a retry has kept its first call, and the
- * code has made a second one.
- */
-function reportableAt(life: Life, ends: number, made: readonly ModelCall[]): string[] {
-  const events = life.events.slice(0, must(life.ends[ends]).at);
-  const callsAt = (places: readonly number[]): CallEvent[] =>
-    places.map((place) => must(events[place])).filter((event) => "type" in event);
-  const madeAs = (name: CallName) => made.find(({ key }) => key === keyOfCall(name));
-  const setAside = callsAt(events.flatMap((event) => ("skips" in event ? event.skips : [])))
-    .filter((event) => madeAs(event)?.events.at(-1)?.event !== "done")
-    .map((event) => `${event.type} "${labelOfCall(event)}" (a retry has set it aside)`);
-  const doubtful = callsAt(events.flatMap((event) => ("keeps" in event && event.keeps) || []))
-    .filter((event) => event.occurrence === 1 && madeAs({ ...event, occurrence: 2 }))
-    .map(({ type, name }) => `${type} "${name}" by its name`);
-  return [...setAside, ...doubtful];
-}
-
-/** The places that going back has skipped, within the first `length` events. */
-export function rewoundPlaces({ events }: Life, length = Infinity): number[] {
-  return [
-    ...new Set(
-      events
-        .slice(0, length)
-        .flatMap((event) =>
-          event.event === "rewind" ? event.skips.filter((at) => !event.keeps?.includes(at)) : [],
-        ),
-    ),
-  ];
+/** The places that going back has skipped. */
+export function rewoundPlaces({ events }: Life): number[] {
+  return [...new Set(events.flatMap((event) => (event.event === "rewind" ? event.skips : [])))];
 }
 
 function lastRewind({ events }: Life, before: number): number {
   return events.slice(0, before).findLastIndex(({ event }) => event === "rewind");
 }
 
-/** A key is never used after its result is recorded, and only a result, an undo or a note renews it. */
-function checkKeysAfterRewinds({ starts, recorded, events }: Life): void {
+/** A key is never used after its result is recorded. Only going back past a record renews it. */
+function checkKeysAfterRewinds(life: Life): void {
+  const { starts, recorded } = life;
   const last = new Map<string, Start>();
   for (const start of starts.filter(({ type }) => type === "step")) {
     const { key, at, path } = start;
-    const isSpent = (each: string) =>
-      [...recorded].some(([place, done]) => done.key === each && place < at);
-    const [, call = ""] = /\.step\.(\w\.\d+)/.exec(key) ?? [];
-    const before = last.get(call) ?? start;
-    const wasUndone = events
-      .slice(before.at, at)
-      .some(
-        (each) =>
-          "type" in each && each.type === "undo" && `${each.name}.${each.occurrence}` === call,
-      );
-    const wasRenewed = events
-      .slice(before.at, at)
-      .some(
-        (each) =>
-          each.event === "renew" && each.renews.includes(`step ${call.slice(2)} ${call[0]}`),
-      );
-    assert.ok(!isSpent(key), `${path} has the key of a step that has succeeded`);
-    assert.ok(
-      key === before.key || isSpent(before.key) || wasUndone || wasRenewed,
-      `${path} has lost its key`,
-    );
-    last.set(call, start);
+    const isSpent = [...recorded].some(([place, done]) => done.key === key && place < at);
+    const before = last.get(callOf(start)) ?? start;
+    assert.ok(!isSpent, `${path} has the key of a step that has succeeded`);
+    assert.equal(key !== before.key, isNewWork(life, before, at), `the key of ${path}`);
+    last.set(callOf(start), start);
   }
 }
 
-/** A call of an earlier pass, and where that pass ended. A later pass may give its key to another. */
-interface FormerCall {
-  readonly call: ModelCall;
-  readonly endAt: number;
+/** The step of a start, as the history names it. */
+function callOf({ key }: Start): string {
+  const [, name, occurrence] = must(/\.step\.(\w)\.(\d+)/.exec(key) ?? undefined);
+  return `step ${occurrence} ${name}`;
+}
+
+/**
+ * Whether the run has gone back past a record of this step, within the first `length` events. The
+ * target remains the same work while it has neither a result nor an undo.
+ */
+function isNewWork({ events, targets }: Life, start: Start, length: number): boolean {
+  const call = callOf(start);
+  const keyAt = (place: number): string => {
+    const event = must(events[place]);
+    if ("type" in event) return `${event.type} ${event.occurrence} ${event.name}`;
+    return event.event === "started" ? event.call : "";
+  };
+  return events.slice(0, length).some((event, at) => {
+    if (at < start.at || event.event !== "rewind") return false;
+    const own = event.skips.filter((place) => keyAt(place) === call);
+    const hasResult = own.some((place) => events[place]?.event === "done");
+    const hasUndo = event.skips.some((place) => keyAt(place) === call.replace("step", "undo"));
+    return own.length > 0 && (hasResult || hasUndo || targets.get(at) !== call);
+  });
 }
 
 /** Follows the history up to one of its ends. Each retry begins a new pass from the start. */
 async function checkPass(
   life: Life,
   ends: number,
-  { calls, former }: { calls: Map<HistoryEvent, ModelCall>; former: FormerCall[] },
+  calls: Map<HistoryEvent, ModelCall>,
   runs: ReadonlyMap<string, Run>,
 ): Promise<ModelCall[]> {
   const { at: length, wasCancelled, ...end } = must(life.ends[ends]);
@@ -232,20 +197,6 @@ async function checkPass(
     const event = events[at];
     if (event === undefined) break;
     model.note(event);
-    for (const place of event.event === "reuse" ? event.places : [])
-      if (!isSkippedAfter(place, at, "rewind") && !isSkippedAfter(place, at, "failed")) {
-        const kept = must(events[place]);
-        assert.equal(
-          (await model.give(kept))?.path,
-          calls.get(kept)?.path,
-          "a call has the kept event of another",
-        );
-      }
-    if (event.event === "adopt") {
-      const made = former.filter(({ endAt }) => endAt <= event.place);
-      for (const key of event.calls)
-        model.adopt(must(made.findLast(({ call }) => call.key === key)).call);
-    }
     if (isSkippedAfter(at, at, "rewind")) continue;
     if (isSkippedAfter(at, at, "failed")) {
       const call = calls.get(event);
@@ -264,11 +215,10 @@ async function checkPass(
     if (call?.inner?.isClosed && event.event === "error" && !call.inner.hasUndoFailed)
       checkUndone(`${call.path}.`, model, life, runs);
   }
-  former.push(...model.calls.map((call) => ({ call, endAt: length })));
-  if (end.next === "rewind") return model.calls;
-  const [, matched] = /^a retry has matched (.* by its name)/.exec(end.data ?? "") ?? [];
-  // The worker has ended the code, so the model has no outcome.
-  if (reportableAt(life, ends, model.calls).includes(matched ?? "")) return model.calls;
+  if (end.next === "rewind") {
+    checkNoUndoIsLost(life, length, model);
+    return model.calls;
+  }
   assert.deepEqual(
     withoutLeftovers(end),
     model.end && withoutLeftovers(model.end),
@@ -286,6 +236,18 @@ async function checkPass(
     assert.ok(mayBeOpen, `the run has ended without ${type} ${path}`);
   }
   return model.calls;
+}
+
+/** The `rewind` event at `place` may skip the result of a call only if its undo has run. */
+function checkNoUndoIsLost(life: Life, place: number, { calls }: Model): void {
+  const rewind = must(life.events[place]);
+  const skipped = new Set("skips" in rewind ? rewind.skips.map((at) => life.events[at]) : []);
+  for (const call of calls) {
+    const { type, path, leaf, events } = call;
+    if (type === "undo" || !("undo" in leaf) || !isDone(call) || !skipped.has(events.at(-1))) continue;
+    const isUndone = calls.some((each) => each.type === "undo" && each.path === path && isDone(each));
+    assert.ok(isUndone, `going back has lost the undo of ${path}`);
+  }
 }
 
 /** The model does not word what a failed run has not undone. */
@@ -332,16 +294,15 @@ function checkUndone(
     if (type === "task")
       assert.notEqual(call.events.at(-1)?.event, "begun", `the task ${path} outlives its stop`);
     if (type === "undo" || !("undo" in leaf)) continue;
-    // A call that a cancel has adopted shares its path with the one that the code makes afterwards.
-    const undos = model.calls
-      .filter((each) => each.type === "undo" && each.path === path && isDone(each))
-      .filter(({ occurrence }) => occurrence === call.occurrence);
+    const undos = model.calls.filter(
+      (each) => each.type === "undo" && each.path === path && isDone(each),
+    );
     const hasActed = life.starts.some(
       (start) =>
         start.type === "step" &&
         start.path === path &&
         start.hasActed &&
-        start.at > lastRewind(life, model.eventsCount) &&
+        !isNewWork(life, start, model.eventsCount) &&
         start.at < model.eventsCount,
     );
     const hasFailedToUndo = life.events.some(

@@ -20,7 +20,7 @@ import {
   decodeHistory,
   firstRecord,
 } from "../../../../src/protocol/workflow-history.ts";
-import { type RunStep, isFinished } from "../../../../src/protocol/verbs/workflow-fields.ts";
+import { isFinished } from "../../../../src/protocol/verbs/workflow-fields.ts";
 import { type Life, rewoundPlaces, type Run, type Start } from "./random-oracle.ts";
 import { never, WorkerProcess } from "./random-process.ts";
 import {
@@ -66,7 +66,7 @@ export interface Plan {
   readonly gapMs: number;
   /** The timeout of the first run. */
   readonly timeout?: number | undefined;
-  /** Each number picks a step to go back to, when the first run next waits or has failed. */
+  /** Each number picks a call to go back to, as soon as the node accepts that. */
   readonly backs?: readonly number[];
 }
 
@@ -88,14 +88,17 @@ const playMaxMs = 60_000;
 const writesMaxCount = 2_000;
 /** The errors that a worker may report: a program's own failures, and the loss of a run. */
 const expectedReport =
-  /p[.\d]* (fails|throws)|NOQUEUE|FENCED|NOSESSION|was cancelled|given up|its timeout|its former key|may have acted without returning/;
-/** The reports about retries, which the oracle compares with the histories. */
-const retryReport = /^the run has ended after a retry|^a retry has matched/;
+  /p[.\d]* (fails|throws)|NOQUEUE|FENCED|NOSESSION|was cancelled|given up|its timeout|may have acted without returning/;
+/** The reasons for which a run that exists may refuse to go back. */
+const expectedRefusal =
+  /can go back$|no such step|has changed since|is within the scope|ran in parallel|would lose its undo|was undone, and|is an unfinished (child|task)|without leaving a record/;
 
 export class Play {
   readonly runs = new Map<string, Run>();
   readonly processes: WorkerProcess[] = [];
   writesCount = 0;
+  /** How many of the plan's `backs` the node has accepted. */
+  backsCount = 0;
   readonly #stage: Stage;
   readonly #plan: Plan;
   readonly #bySession = new Map<string, Run>();
@@ -104,7 +107,6 @@ export class Play {
   #worker: { readonly process: WorkerProcess; stop(): Promise<void> } | undefined;
   /** How often a failed run was retried or cancelled. After that, no step fails permanently. */
   #repairs = 0;
-  #backsCount = 0;
   #isOver = false;
 
   constructor(stage: Stage, plan: Plan) {
@@ -192,8 +194,8 @@ export class Play {
   /** Supplies the outside actions that runs wait for. Returns whether all runs have finished. */
   async #attend(): Promise<boolean> {
     const runs = this.#stage.db.workflows(definition);
-    const back = this.#plan.backs?.[this.#backsCount];
-    if (back !== undefined && (await this.#goBack(back))) this.#backsCount++;
+    const back = this.#plan.backs?.[this.backsCount];
+    if (back !== undefined && (await this.#goBack(back))) this.backsCount++;
     const seen = await runs.list({ count: 1_000, state: "running" });
     let isOver = seen.length === 0;
     for (const { id } of await runs.list({ state: "waiting" })) {
@@ -214,7 +216,7 @@ export class Play {
       // A failed child is left to its parent until the parent has finished.
       if (id !== this.#plan.id && !isFinished({ state })) continue;
       const cancels = ++this.#repairs > 2 && !cancelRequested;
-      await (cancels ? this.#cancel(id) : runs.retry(id).catch(() => this.#cancel(id)));
+      await (cancels ? this.#cancel(id) : this.#retry(id));
     }
     return isOver && isFinished({ state });
   }
@@ -229,31 +231,43 @@ export class Play {
       .catch((error: TrubaError) => assert.equal(error.code, "RUNSTATE"));
   }
 
-  /** Returns whether the node has accepted the request. */
+  async #retry(id: string): Promise<void> {
+    await this.#stage.db
+      .workflows(definition)
+      .retry(id)
+      .catch((error: TrubaError) => {
+        assert.equal(error.code, "RUNSTATE");
+        return this.#cancel(id);
+      });
+  }
+
+  /** Tries the picked call, and then the others. Returns whether the node has accepted one. */
   async #goBack(pick: number): Promise<boolean> {
+    const { id } = this.#plan;
     const runs = this.#stage.db.workflows(definition);
-    const { steps = [] } = await runs.get(this.#plan.id);
-    const targets = steps.filter(({ type, state }) => type !== "undo" && state !== "skipped");
-    const step = targets[pick % targets.length];
-    if (step === undefined) return false;
-    return runs.retry(this.#plan.id, { from: `${step.type}:${step.name}` }).then(
-      () => true,
-      async ({ message }: Error) => {
-        const [, shared] = /would also repeat the parallel .* named "(\w+)"/.exec(message) ?? [];
-        const [, owed] = /the undo of "(?:\w+:)?(\w+)[#\d]*" has failed/.exec(message) ?? [];
-        if (shared === undefined && owed === undefined) {
-          assert.match(message, /can go back$|whose undo has run|no such step/);
-          return false;
-        }
-        const { steps: calls = [] } = await runs.get(this.#plan.id);
-        const isTrue =
-          owed === undefined
-            ? calls.some(({ name }) => name === `${shared}#2`)
-            : owedUndos(steps, calls).some(({ name }) => name.split(/[ #]/)[0] === owed);
-        assert.ok(isTrue, `the run's calls contradict this refusal: ${message}`);
-        return false;
-      },
-    );
+    const { steps = [] } = await runs.get(id);
+    const calls = steps.filter(({ type, state }) => type !== "undo" && state !== "skipped");
+    const { targets } = this.#run(id);
+    for (const at of calls.keys()) {
+      const { type, name } = must(calls[(pick + at) % calls.length]);
+      const [plain, occurrence = 1] = name.split("#");
+      const target = `${type} ${occurrence} ${plain}`;
+      try {
+        const { plan } = await runs.retry(id, { from: `${type}:${name}`, dryRun: true });
+        // A worker may receive the event before the answer arrives here.
+        targets.push(target);
+        await runs.retry(id, { plan: must(plan) }).catch((error: unknown) => {
+          targets.splice(targets.lastIndexOf(target), 1);
+          throw error;
+        });
+        return true;
+      } catch (error) {
+        const { message } = error as Error;
+        assert.match(message, expectedRefusal);
+        if (message.endsWith("can go back")) break;
+      }
+    }
+    return false;
   }
 
   async #cancel(id: string): Promise<void> {
@@ -281,10 +295,9 @@ export class Play {
         ),
     });
     this.processes.push(process);
-    const onError = (error: unknown, run?: { id: string }): void => {
+    const onError = (error: unknown): void => {
       const { code, message } = error as TrubaError;
-      if (retryReport.test(message)) this.#run(must(run).id).reports.push(message);
-      else if (!expectedReport.test(`${code} ${message}`)) this.#problems.push(error);
+      if (!expectedReport.test(`${code} ${message}`)) this.#problems.push(error);
     };
     const runs = new Truba(
       process.channel,
@@ -355,6 +368,7 @@ export class Play {
       ends: [],
       starts: [],
       recorded: new Map(),
+      targets: new Map(),
     });
     // Only the node writes these events.
     for (const event of events.slice(life.events.length)) {
@@ -363,8 +377,10 @@ export class Play {
         event.skips.length > 0 &&
         event.skips.every((at) => events[at]?.event === "begun");
       if (event.event !== "rewind" && !isOfRetry) break;
-      if (event.event === "rewind")
+      if (event.event === "rewind") {
         life.ends.push({ at: life.events.length, next: "rewind", wasCancelled: false });
+        life.targets.set(life.events.length, must(this.#run(id).targets.shift()));
+      }
       life.events.push(event);
       life.writtenMs.push(event.atMs);
     }
@@ -499,7 +515,7 @@ export class Play {
       id,
       lives: [],
       signals: [],
-      reports: [],
+      targets: [],
       isCancelled: false,
     };
     this.runs.set(id, run);
@@ -509,17 +525,4 @@ export class Play {
   #watch(work: Promise<unknown>): void {
     work.catch((error: unknown) => this.#problems.push(error));
   }
-}
-
-/** The undos that have failed by `after`, without those that were done or skipped by `before`. */
-function owedUndos(before: readonly RunStep[], after: readonly RunStep[]): RunStep[] {
-  const ended = before.filter(
-    ({ type, state }) => type === "undo" && (state === "done" || state === "skipped"),
-  );
-  return after.filter(
-    ({ type, name, errors, startedAtMs }) =>
-      type === "undo" &&
-      errors.length > 0 &&
-      !ended.some((each) => each.name === name && each.startedAtMs === startedAtMs),
-  );
 }

@@ -57,43 +57,31 @@ suite("stops that are interrupted at every write", () => {
     });
 });
 
-test("output, tasks and going back are interrupted at every write", async () => {
-  const work = { name: "a", ms: 30, fails: 0, undo: { ms: 0, fails: 0 } };
-  const calls: Program[] = [
-    { is: "step", emits: true, ...work, fails: 1 },
-    { is: "task", queue: "far", ...work, ms: 150 },
-    { is: "task", queue: "near", ...work },
-  ];
-  await playRound((play) => playSeed(2, play, { is: "all", of: calls }, [0]));
-});
-
-test("a cancel after going back reaches a failed child that the code has not started again", async () => {
-  const calls: Program[] = [
-    { is: "step", name: "a", ms: 0, fails: 0 },
-    { is: "sleep", ms: 30 },
-    { is: "child", name: "a", body: { is: "throw" } },
-  ];
-  await playRound((play) => playSeed(2, play, { is: "sequence", of: calls }, [0]));
-});
-
 const sleep = (ms: number): Program => ({ is: "sleep", ms });
 const sequence = (...of: Program[]): Program => ({ is: "sequence", of });
 const caught = (...of: Program[]): Program => ({ is: "catch", of });
-const playGoingBack = (program: Program, script: Plan["script"]) =>
-  playRound((play) => play({ program, script, backs: [0], atWrites: new Map(), gapMs: 0 }));
+const first: Program = { is: "step", name: "b", ms: 0, fails: 0 };
 
-test("a cancel undoes a set-aside task once, although the code then makes that call again", async () => {
-  const task: Program = { is: "task", name: "a", queue: "near", ms: 150, fails: 0 };
-  const undoable = { ...task, undo: { ms: 0, fails: 0 } };
-  const program = sequence({ is: "allSettled", of: [sleep(70)] }, undoable);
-  await playGoingBack(program, [[120, "cancel"]]);
+test("output, tasks and going back are interrupted at every write", async () => {
+  const work = { name: "a", ms: 30, fails: 0 };
+  const calls: Program[] = [
+    { is: "step", emits: true, ...work, fails: 1 },
+    { is: "task", queue: "far", ...work, ms: 150 },
+    { is: "task", queue: "near", ...work, undo: { ms: 0, fails: 0 } },
+  ];
+  const program = sequence(first, { is: "all", of: calls }, { is: "rollback" }, sleep(150));
+  await playRound((play) => playSeed(2, play, program, [0]));
 });
 
 suite("calls that share a name, after going back", () => {
-  const first: Program = { is: "step", name: "b", ms: 0, fails: 0 };
   const wait: Program = { is: "waitFor", names: ["x"] };
+  const playGoingBack = (program: Program, script: Plan["script"]) =>
+    playRound(async (play) => {
+      const played = await play({ program, script, backs: [0], atWrites: new Map(), gapMs: 0 });
+      assert.equal(played.backsCount, 1);
+    });
 
-  test("a stop undoes the key of a step that has thrown, when another step has taken its number", async () => {
+  test("a step that takes the number of one that has thrown gets a key of its own", async () => {
     const throwing: Program = { is: "step", name: "a", ms: 10, fails: forGood };
     const late: Step = { is: "step", name: "a", ms: 0, fails: 0, undo: { ms: 0, fails: 0 } };
     const body: Program = {
@@ -105,23 +93,11 @@ suite("calls that share a name, after going back", () => {
     await playGoingBack(sequence(first, { is: "all", of: branches }), [[90, "signal x"]]);
   });
 
-  test("a cancel undoes a set-aside task, although a stopped scope has since used its name", async () => {
-    const undo = { ms: 0, fails: 0 };
-    const task: Program = { is: "task", name: "a", queue: "near", ms: 3_000, fails: 0, undo };
-    const program = sequence(caught({ is: "scope", name: "a", ms: 10, body: wait }, task), {
-      is: "scope",
-      name: "b",
-      ms: 10,
-      body: caught(sleep(60_000), task),
-    });
-    await playGoingBack(program, [[30, "signal x"]]);
-  });
-
-  test("a run fails if its code makes a second call with the name of a kept one", async () => {
-    const task: Program = { is: "task", name: "a", queue: "near", ms: 150, fails: 0 };
-    const scope: Program = { is: "scope", name: "a", body: sequence(first, sleep(30)) };
-    const program = sequence({ is: "all", of: [scope, sequence(wait, task)] }, task);
-    await playGoingBack(program, [[10, "signal x"]]);
+  test("a task that takes the number of an earlier one is pushed anew", async () => {
+    const task: Program = { is: "task", name: "a", queue: "near", ms: 10, fails: 0 };
+    const branches = [sequence(sleep(30), task), sequence(wait, task)];
+    const program = sequence(first, { is: "all", of: branches }, sleep(150));
+    await playGoingBack(program, [[70, "signal x"]]);
   });
 });
 
@@ -212,6 +188,7 @@ async function playSeed(
     backs = backs.slice(0, -1);
     plain = await playPlain();
   }
+  if (givenBacks.length > 0) assert.equal(plain.backsCount, givenBacks.length);
   const interrupt = async (atWrites: Map<number, Happening>): Promise<void> => {
     const played = await play({
       program,
