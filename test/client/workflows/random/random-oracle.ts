@@ -244,8 +244,11 @@ function checkNoUndoIsLost(life: Life, place: number, { calls }: Model): void {
   const skipped = new Set("skips" in rewind ? rewind.skips.map((at) => life.events[at]) : []);
   for (const call of calls) {
     const { type, path, leaf, events } = call;
-    if (type === "undo" || !("undo" in leaf) || !isDone(call) || !skipped.has(events.at(-1))) continue;
-    const isUndone = calls.some((each) => each.type === "undo" && each.path === path && isDone(each));
+    if (type === "undo" || !("undo" in leaf) || !isDone(call) || !skipped.has(events.at(-1)))
+      continue;
+    const isUndone = calls.some(
+      (each) => each.type === "undo" && each.path === path && isDone(each),
+    );
     assert.ok(isUndone, `going back has lost the undo of ${path}`);
   }
 }
@@ -365,9 +368,9 @@ function checkEvent(
   if (type === "child" && leaf.is === "child") {
     // A stop also records the result of a child whose start a retry has skipped.
     if (begun === undefined) return assert.equal(event.event, "done");
-    // After going back, a new child may replace a failed one under the same id.
-    const lives = [...seen.runs.values()].flatMap(
-      (run) => (run.id === begun.child?.id && run.lives.at(-1)) || [],
+    // After going back, a new child may replace a cancelled one under the same id.
+    const lives = [...seen.runs.values()].flatMap((run) =>
+      run.id === begun.child?.id ? run.lives : [],
     );
     const ends = lives.flatMap((life) =>
       isDeepStrictEqual(life.input.body, leaf.body) ? life.ends : [],

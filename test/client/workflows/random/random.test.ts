@@ -17,6 +17,7 @@ import {
 } from "./random-play.ts";
 import { forGood, type Program, randomProgram, type Step } from "./random-program.ts";
 import { playRound } from "./random-round.ts";
+import { pluck } from "../../../support/checks.ts";
 import { byRound } from "../../../support/round.ts";
 
 const seedsCount = Number(process.env["SEEDS"] ?? byRound({ short: 1, long: 3 }));
@@ -70,16 +71,27 @@ test("output, tasks and going back are interrupted at every write", async () => 
     { is: "task", queue: "near", ...work, undo: { ms: 0, fails: 0 } },
   ];
   const program = sequence(first, { is: "all", of: calls }, { is: "rollback" }, sleep(150));
-  await playRound((play) => playSeed(2, play, program, [0]));
+  await playRound((play) => playSeed(1, play, program, [0]));
 });
+
+test("going back to a scope that a retry has begun again also skips the stops within it", () =>
+  playRound(async (play) => {
+    const inner: Program = { is: "scope", name: "b", ms: 5, body: sleep(150) };
+    const program: Program = { is: "scope", name: "a", ms: 75, body: caught(inner, sleep(3_000)) };
+    const script = [[190, "go back"]] as const;
+    const { runs } = await play({ program, script, atWrites: new Map(), gapMs: 0 });
+    const ends = [...runs.values()].flatMap(({ lives }) => lives.flatMap((life) => life.ends));
+    assert.deepEqual(pluck(ends.slice(0, 3), "next"), ["failed", "failed", "rewind"]);
+  }));
+
+const playGoingBack = (program: Program, script: Plan["script"]) =>
+  playRound(async (play) => {
+    const played = await play({ program, script, backs: [0], atWrites: new Map(), gapMs: 0 });
+    assert.equal(played.backsCount, 1);
+  });
 
 suite("calls that share a name, after going back", () => {
   const wait: Program = { is: "waitFor", names: ["x"] };
-  const playGoingBack = (program: Program, script: Plan["script"]) =>
-    playRound(async (play) => {
-      const played = await play({ program, script, backs: [0], atWrites: new Map(), gapMs: 0 });
-      assert.equal(played.backsCount, 1);
-    });
 
   test("a step that takes the number of one that has thrown gets a key of its own", async () => {
     const throwing: Program = { is: "step", name: "a", ms: 10, fails: forGood };
