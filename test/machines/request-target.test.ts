@@ -2,7 +2,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { targetOf } from "../../src/machines/once/request-target.ts";
-import { OperationReader, OperationWriter } from "../../src/machines/operation.ts";
+import { type Operation, OperationReader, OperationWriter } from "../../src/machines/operation.ts";
+import type { Owner } from "../../src/machines/owner.ts";
+import { cutOperation, goesBack } from "../../src/machines/workflows/retry/cut.ts";
 import {
   declarationOf,
   declarationOperation,
@@ -114,6 +116,13 @@ function targetsNamed(name: string): (readonly [object, Asked[]])[] {
   ];
 }
 
+function operationFor(asked: AnyRequest, owner: Owner): Operation {
+  if (isDeclaration(asked)) return declarationOperation(declarationOf(asked), () => true);
+  if (asked.verb === "workflow.retry" && goesBack(asked.request))
+    return cutOperation(asked.request);
+  return operationOf(asked, { owner, tag: "t" });
+}
+
 test("P3: the requests to one target share it and its slot, and all other targets differ", () => {
   const seen = new Set<string>();
   const writer = new OperationWriter();
@@ -123,9 +132,7 @@ test("P3: the requests to one target share it and its slot, and all other target
     const found = requests.map(([verb, fields]) => {
       const asked = { verb, request: { ...names, ...fields } } as AnyRequest;
       const owner = { node: 1, incarnation: 1, connection: ++connection };
-      const operation = isDeclaration(asked)
-        ? declarationOperation(declarationOf(asked), () => true)
-        : operationOf(asked, { owner, tag: "t" });
+      const operation = operationFor(asked, owner);
       writer.write(operation, Buffer.from("order-17"));
       reader.open(writer.take(), 0);
       return [targetOf(reader), operation.slot] as const;

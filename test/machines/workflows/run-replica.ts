@@ -4,6 +4,7 @@ import { must } from "../../../src/base/assert.ts";
 import { levelOperation } from "../../../src/machines/members/level.ts";
 import type { Operation } from "../../../src/machines/operation.ts";
 import type { Outcome } from "../../../src/machines/outcome.ts";
+import { type Cut, cutOperation } from "../../../src/machines/workflows/retry/cut.ts";
 import { slotOfRun } from "../../../src/machines/workflows/run-row.ts";
 import { operationOf, responseOf } from "../../../src/node/requests/request-operation.ts";
 import type {
@@ -89,6 +90,22 @@ export class RunReplica extends BaseReplica {
   turn(held: Held, next: TurnRequest["next"] = "hold", more: TurnRequest = {}) {
     const error = (next === "failed" || next === "blocked") && { data: declined };
     return this.call("workflow.turn", { ...held, next, ...error, ...more });
+  }
+
+  /** Plans going back, as a read does. Throws a TrubaError if it is refused. */
+  cut(request: RequestOf<"workflow.retry">): Cut {
+    return this.stack.workflows.reads.cut(request, this.moment.timestamp);
+  }
+
+  /** Plans going back, and applies it. */
+  goBack(request: RequestOf<"workflow.retry">, requestId?: string): Outcome {
+    return this.apply(cutOperation(request, this.cut(request)), requestId);
+  }
+
+  dryRun(request: RequestOf<"workflow.dryrun">): ResponseOf<"workflow.dryrun"> {
+    const asked = { verb: "workflow.dryrun", request } as const;
+    const { reads } = this.stack.workflows;
+    return reads.read(asked, this.moment.timestamp) as ResponseOf<"workflow.dryrun">;
   }
 
   signal(id: string, name = "go", data?: string) {
