@@ -86,7 +86,7 @@ const refusals: Readonly<Record<string, readonly Exchange[]>> = {
       "queue.cancel": [{ queue: "q", task: 1 }, "state"],
       "queue.move": [{ queue: "q", task: 1 }, "state to"],
       "session.remove": [{ session: "{t}00000000000000ff" }, "kind"],
-      "workflow.retry": [{ workflow: "w", id: "r" }, "only from"],
+      "workflow.retry": [{ workflow: "w", id: "r" }, "from plan"],
     } as const).flatMap(([verb, [request, names]]) =>
       each(names.split(" "), (name) => [
         post(`/v1/${verb}`, { ...request, [name]: null }),
@@ -96,7 +96,7 @@ const refusals: Readonly<Record<string, readonly Exchange[]>> = {
     ),
     [batch(set("r", { ifVersion: null })), bad, /ifVersion is null/],
     [post(`${queue}/revive`, { key: null }), bad, /key is null/],
-    [post(`${runs}/r/retry`, { only: null }), bad, /only is null/],
+    [post(`${runs}/r/retry`, { plan: null }), bad, /plan is null/],
     ...each(["key", "match"], (name) => [post(`${queue}/revive`, { [name]: "" }), bad]),
     [post(`${queue}/revive?key=`, {}), bad, /key belongs in the JSON body/],
   ],

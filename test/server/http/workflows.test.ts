@@ -77,7 +77,7 @@ suite("HTTP: workflow runs as resources", () => {
     ]);
   });
 
-  test("a retry accepts only as an array, and no spelling of a dry run performs it", async () => {
+  test("no spelling of a dry run performs a retry", async () => {
     const run = `${runs}/dry`;
     const request = { workflow: "order", id: "dry" };
     const batch = (more = {}) => ({
@@ -97,16 +97,65 @@ suite("HTTP: workflow runs as resources", () => {
       ])
         await check(misplaced, "400 BADVALUE", /use POST .*\/dryrun/);
     await check({ ...post(`${run}/retry`), headers: { "x-dry-run": "1" } }, "400 BADVALUE");
-    await check(post(`${run}/retry?only=charge`), "400 BADVALUE", /JSON body/);
-    await check(post(`${run}/dryrun?from=charge`), "400 BADVALUE");
-    for (const only of ["charge", [], [7]])
-      await check(post(`${run}/retry`, { only }), "400 BADVALUE", /only/);
-    const calls = [{ name: "charge", state: "done", effect: "repeat", key: "new" }];
+    await check(get(run), 200, { state: "failed" });
+    await check(del(run), 200);
+  });
+
+  test("a retry refuses only and force, and the options of going back in the wrong place", async () => {
+    const run = `${runs}/strict`;
+    const request = { workflow: "order", id: "strict" };
+    await check(start("strict"), 201);
+    await turn(world(), failure, [charged]);
+    for (const verb of ["retry", "dryrun"]) {
+      for (const [name, value] of Object.entries({ only: ["charge"], force: true })) {
+        const named = new RegExp(name);
+        await check(post(`${run}/${verb}`, { [name]: value }), "400 BADVALUE", named);
+        const fields = { ...request, [name]: value };
+        await check(post(`/v1/workflow.${verb}`, fields), "400 BADVALUE", named);
+      }
+      for (const query of ["only=charge", "force", "force=true", "from=charge", "plan=0-a"]) {
+        await check(post(`${run}/${verb}?${query}`), "400 BADVALUE");
+        await check(post(`/v1/workflow.${verb}?${query}`, request), "400 BADVALUE");
+      }
+    }
+    const batch = (more: object) =>
+      post("/v1/batch", {
+        requests: [{ verb: "workflow.retry", request: { ...request, ...more } }],
+      });
+    for (const more of [{ only: '["charge"]' }, { force: true }])
+      await check(batch(more), "400 BADVALUE");
+    for (const more of [{ from: "charge" }, { plan: "0-a" }])
+      await check(batch(more), "501 NOTSUPPORTED", /not allowed in a group/);
+    await check(get(run), 200, { state: "failed" });
+    await check(del(run), 200);
+  });
+
+  test("going back past a later step needs the plan of a dry run, and is applied once", async () => {
+    const run = `${runs}/planned`;
+    const from = "charge";
+    await check(start("planned"), 201);
+    await turn(world(), failure, [
+      { ...charged, cause: -1 },
+      { ...charged, name: "ship", cause: 0 },
+    ]);
+    const planOf = async (): Promise<string> => {
+      const { bytes } = await world().good(post(`${run}/dryrun`, { from }));
+      return (JSON.parse(bytes.toString()) as { plan: string }).plan;
+    };
+    const calls = ["charge", "ship"].map((name) => ({ name, effect: "repeat", key: "new" }));
+    await check(post(`${run}/dryrun`, { from }), 200, { calls, omitted: 0 });
+    await check(post(`${run}/retry`, { from }), "409 RUNSTATE", /"ship" may act again/);
+    const stale = await planOf();
+    await check(post(`${run}/signal`, { name: "go" }), 200);
+    await check(post(`${run}/retry`, { from, plan: stale }), "409 RUNSTATE", /has changed/);
+    const plan = await planOf();
+    const once = post(`${run}/retry`, { plan }, { "idempotency-key": "back" });
     await play([
-      [post(`${run}/dryrun`, { only: ["charge"] }), 200, { calls, omitted: 0 }],
-      [post(`${run}/dryrun`, { only: null }), "400 BADVALUE"],
-      [get(run), 200, { state: "failed" }],
-      [post(`${run}/retry`, { only: ["charge"] }), 200, { state: "running" }],
+      [post(`${run}/retry`, { from: "ship", plan }), "409 RUNSTATE"],
+      [once, 200, { state: "running" }],
+      [once, 200, { state: "running" }],
+      [post(`${run}/retry`, { plan }), "409 RUNSTATE"],
+      [get(run), 200, { steps: [{ state: "skipped" }, { state: "skipped" }] }],
       [del(run), 200],
     ]);
   });

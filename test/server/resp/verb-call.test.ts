@@ -199,7 +199,7 @@ suite("RESP commands for verbs", () => {
       ["session.turn", "s 1 RECORDS 2 request x"],
       ["session.turn", "s 1 RECORDS 1 request REPLACE"],
       ["workflow.start", "w ID request CREATE"],
-      ["workflow.retry", "w 1 FROM request FORCE"],
+      ["workflow.retry", "w 1 FROM request PLAN request"],
     ];
     for (const [verb, line] of cases) {
       assert.equal(idIn(verb, line), undefined, line);

@@ -185,7 +185,7 @@ const guards: Readonly<Record<string, string>> = {
   MemoryOptions: '"archive" | "log" | "logSchema"',
   MoveOptions: '"state" | "to"',
   OpenOptions: '"archive" | "log" | "logSchema"',
-  RetryOptions: '"only" | "from" | "dryRun"',
+  RetryOptions: '"from" | "plan" | "dryRun"',
   ReviveOptions: '"task" | "key" | "match"',
   SetOptions: '"ifVersion" | "ifAbsent" | "ifPresent"',
   TaskChanges: '"state" | "to"',
