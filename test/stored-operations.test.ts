@@ -17,6 +17,7 @@ import {
   type StoredEntry,
   type StoredLog,
   outcomeAsJson,
+  retiredCodes,
 } from "./support/stored/stored-log.ts";
 import { samples } from "./support/stored/stored-samples.ts";
 
@@ -86,7 +87,10 @@ suite("P10: the stored operations", () => {
       const own = logs.filter((log) => log.level === level);
       const stored = new Set(own.flatMap(({ entries }) => entries.map(operationName)));
       const missing = [...names].filter(
-        ([code, name]) => levelOfCode(code) <= level && !stored.has(name),
+        ([code, name]) =>
+          levelOfCode(code) <= level &&
+          !(level >= 6 && retiredCodes.has(code)) &&
+          !stored.has(name),
       );
       assert.deepEqual({ level, missing }, { level, missing: [] });
     }

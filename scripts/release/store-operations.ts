@@ -12,7 +12,7 @@ import { must } from "../../src/base/assert.ts";
 import { maxLevel, minLevel } from "../../src/base/feature-level.ts";
 import { operationCodes } from "../../src/machines/operation.ts";
 import { verbs } from "../../src/protocol/verbs/verbs.ts";
-import { LogReplica, type StoredLog } from "../../test/support/stored/stored-log.ts";
+import { LogReplica, type StoredLog, retiredCodes } from "../../test/support/stored/stored-log.ts";
 import { partitionScenes } from "./sample/partition-scenes.ts";
 import { queueScenes } from "./sample/queue-scenes.ts";
 import { runScenes } from "./sample/run-scenes.ts";
@@ -28,6 +28,7 @@ const missing = new Set([
     .filter(([, { kind }]) => kind !== "read" && kind !== "change")
     .flatMap(([verb, { request }]) => Object.keys(request).map((field) => `${verb} ${field}`)),
 ]);
+for (const code of retiredCodes) missing.delete(`code ${code}`);
 // Only version 0.3.0 filled this table, and its own sample has it.
 missing.delete("table 2");
 // The node splits this request, so the scenes write its operation directly.

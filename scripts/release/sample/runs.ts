@@ -25,7 +25,9 @@ export interface Release {
 }
 
 const situationsAt = (level: number) =>
-  Object.entries(situations).filter(([, each]) => (each.level ?? 2) <= level);
+  Object.entries(situations).filter(
+    ([, each]) => (each.level ?? 2) <= level && level <= (each.lastLevel ?? level),
+  );
 
 /** Starts the runs with this id. Those in a step stay there until `db` is closed. */
 export async function writeRuns({ db, library, level }: Release, id: string): Promise<void> {

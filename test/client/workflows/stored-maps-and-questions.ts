@@ -14,6 +14,9 @@ export const laterIds = [
   "rewound-map",
 ] as const;
 
+/** Version 0.8.0 has retried these in ways that no later version can. */
+export const releasedIds: readonly string[] = ["kept-calls", "repeated-item", "rewound-map"];
+
 const people = ["ann", "bob", "cy é"];
 
 /** Each step and undo appends to `ran`. */

@@ -9,6 +9,7 @@ import { RequestsWorld } from "../../node/requests/requests-world.ts";
 import { correctedCode, correctedIds } from "./stored-corrections.ts";
 import { laterCode, laterIds } from "./stored-maps-and-questions.ts";
 import { outageCode, outageIds } from "./stored-outages-and-batches.ts";
+import { retriedCode, retriedIds } from "./stored-retries.ts";
 
 export const sample = workflow("sample", {
   signals: {
@@ -98,6 +99,8 @@ export function sampleCode(ran: string[]): WorkflowFunction {
     if (later !== undefined) return laterCode(ran)[later](ctx, input);
     const outage = outageIds.find((id) => id === ctx.id);
     if (outage !== undefined) return outageCode(ran)[outage](ctx, input);
+    const retried = retriedIds.find((id) => id === ctx.id);
+    if (retried !== undefined) return retriedCode(ran)[retried](ctx, input);
     if (ctx.id === "rare") return rare(ctx, input);
     if (ctx.id === "rewound") return queued(ctx, input);
     if (ctx.id === "scoped") return scoped(ctx, input);

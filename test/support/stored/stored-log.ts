@@ -3,6 +3,7 @@
  * today.
  */
 import type { Json } from "../../../src/base/json.ts";
+import { operationCodes } from "../../../src/machines/operation.ts";
 import { type Outcome, done } from "../../../src/machines/outcome.ts";
 import { BatchWaiters } from "../../../src/partition/answer.ts";
 import { BatchApplier } from "../../../src/partition/apply.ts";
@@ -27,6 +28,12 @@ export interface StoredLog {
 }
 
 export const ownNode = 1;
+
+/** No node writes these operations at feature level 6 or later. */
+export const retiredCodes: ReadonlySet<number> = new Set([
+  operationCodes.workflowRewind,
+  operationCodes.workflowRetryOnly,
+]);
 
 export class LogReplica {
   readonly writers = new Writers();

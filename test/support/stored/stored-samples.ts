@@ -18,6 +18,7 @@ import { TestNode, type TestNodeOptions } from "../../client/test-node.ts";
 import { keepAlive } from "../node-builder.ts";
 import { environmentOf } from "../../node/backup/backup-world.ts";
 import { eventually } from "../checks.ts";
+import { asShownToday } from "./stored-runs.ts";
 import { databaseOf } from "../postgres/instances.ts";
 import { PostgresServer } from "../postgres/postgres-server.ts";
 
@@ -82,7 +83,10 @@ const tenYears = "3650d";
 export function samples(): readonly Sample[] {
   const folders = readdirSync(folder, { withFileTypes: true }).filter((each) => each.isDirectory());
   return folders.map(({ name }) => {
-    const said = JSON.parse(readFileSync(join(folder, name, "said.json"), "utf8")) as object;
+    const said = JSON.parse(
+      readFileSync(join(folder, name, "said.json"), "utf8"),
+      asShownToday,
+    ) as object;
     return { name, level: firstLevel, runs: [], hasInbox: false, ...said } as unknown as Sample;
   });
 }
