@@ -4,6 +4,7 @@ import { suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";
 import { workflow } from "../../../src/index.ts";
 import { pluck, refusal } from "../../support/checks.ts";
+import { correctPrice } from "../../support/going-back.ts";
 import { nameOn, SpreadWorld } from "../spread-world.ts";
 
 const id = nameOn(0, "run");
@@ -73,6 +74,20 @@ suite("a workflow in a spread cluster", () => {
         }
         assert.deepEqual(values, ["before", "commit", "answer", "commit"]);
       }));
+
+  test("a run goes back by a plan that its former leader has made", () =>
+    SpreadWorld.run("abcd", async (world) => {
+      await correctPrice(await gatewayClient(world), {
+        id,
+        async until(condition) {
+          await world.pass(500);
+          assert.ok(await condition());
+        },
+        meanwhile: () => world.kill(world.leaderOf(0)),
+      });
+      const [gateway = ""] = world.whoGot("WORKFLOW.RETRY");
+      assert.ok(world.member(gateway).node.partitions[0]?.isAbsent);
+    }));
 
   test("cancel aborts a running step after a leader change", () =>
     SpreadWorld.run("abcd", async (world) => {

@@ -15,6 +15,7 @@ import { Client, textOf } from "../../support/processes/client.ts";
 import { openLines } from "../../long/cluster/cluster-load.ts";
 import { runClusterRounds, sameDigests } from "../../long/cluster/cluster-rounds.ts";
 import { eventually } from "../../support/checks.ts";
+import { correctPrice } from "../../support/going-back.ts";
 import { keyOf } from "../../support/numbered.ts";
 import { ProcessCluster } from "../../support/processes/cluster.ts";
 import {
@@ -67,6 +68,12 @@ suite("a follower in a cluster of three nodes", { skip: notBuilt }, () => {
       JSON.parse((await run(["where", "foo", "-a", follower.address, "--json"])).stdout),
       place,
     );
+  });
+
+  test("a run goes back, and all replicas agree", async () => {
+    await using db = await connect(follower.address, { discover: false });
+    await correctPrice(db);
+    await sameDigests(cluster);
   });
 
   test("a follower is ready, and WAIT, CLUSTER and ROLE report all nodes", async () => {

@@ -5,6 +5,7 @@ import { suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";
 import { open } from "../../../src/index.ts";
 import { eventually } from "../../support/checks.ts";
+import { correctPrice } from "../../support/going-back.ts";
 import { freshLog, instance } from "../../support/postgres/instances.ts";
 import {
   PostgresServer,
@@ -46,6 +47,16 @@ suite("an instance in an application's database", { skip: noPostgres, concurrenc
       () => ran.length === 2,
       () => "a worker has stopped",
     );
+  });
+
+  test("a run goes back, and another instance replays that", async () => {
+    await using server = await PostgresServer.create();
+    const log = freshLog(server);
+    await using first = await instance(log);
+    await correctPrice(first.db);
+    await using second = await instance(log);
+    const shown = ({ db }: typeof first) => db.workflows("offer").get("offer");
+    assert.deepEqual(await shown(second), await shown(first));
   });
 
   test(
