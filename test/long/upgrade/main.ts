@@ -167,6 +167,7 @@ async function upgrade(engine: string, database?: PostgresServer): Promise<void>
   await step("three old nodes");
   await assertDefinitionsWait(cluster.node(0));
   await step("n1 upgraded", restart(0, main));
+  await assertGoingBackWaits(cluster.node(0));
   await step("n2 upgraded", restart(1, main));
   await step("n3 upgraded", restart(2, main));
   await step("n1 rolled back", restart(0, oldMain));
@@ -211,6 +212,17 @@ async function assertDefinitionsWait({ address, url }: ServerProcess): Promise<v
     const scheduled = db.queue("declared", { schedules: { nightly: { cron: "@daily" } } });
     await assert.rejects(scheduled.create(), { code: "NOTSUPPORTED", message: /upgrade it/ });
   }
+}
+
+/** A new node refuses to take a run back while an old one serves, and leaves the run as it is. */
+async function assertGoingBackWaits({ address }: ServerProcess): Promise<void> {
+  await using db = await current.connect(address, patient);
+  const runs = db.workflows("round");
+  const { id } = await runs.start("kept");
+  await eventually(async () => (await runs.get(id)).state === "waiting");
+  await assert.rejects(runs.retry(id, { from: "echo" }), { code: "NOTSUPPORTED" });
+  await runs.signal(id, "go", "ann");
+  assert.deepEqual(await runs.result(id), ["kept", "ann"]);
 }
 
 async function levelOf({ url }: ServerProcess): Promise<number> {

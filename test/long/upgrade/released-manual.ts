@@ -9,12 +9,32 @@ import { TemporaryDirectory } from "../../support/resources.ts";
 /** Its programs need the application's tables in PostgreSQL, so they are only compiled. */
 const postgresPage = "docs/guides/transactions.md";
 
+type Step = readonly [before: string | RegExp, after: string];
+
 /** The steps that CHANGELOG.md asks of these programs. All others must run unchanged. */
-const steps: Readonly<Record<string, readonly (readonly [before: string, after: string])[]>> = {
+const steps: Readonly<Record<string, readonly Step[]>> = {
   "docs/guides/records.md": [["set(key, task.value,", "set(key, task.bytes(),"]],
   "docs/reference/api.md": [
     ["new TextDecoder().decode(task?.value)", "task?.text()"],
     ["task?.nack();", "task?.nack({ delay: 0 });"],
+  ],
+  "docs/reference/workflows.md": [
+    // A deploy repeats the failed items after the loop.
+    ["payrolls.work({ onError() {} }, async", "const old = payrolls.work({ onError() {} }, async"],
+    [
+      /const \{ calls \} = await payrolls\.retry\([^]*?\["pay ann"\] \}\);\n/,
+      `await old.stop();
+payrolls.work(async (ctx) => {
+  const unpaid: string[] = [];
+  for (const name of ["ann", "bob"])
+    await ctx.step(\`pay \${name}\`, () => {}).catch(() => unpaid.push(name));
+  for (const name of unpaid) await ctx.step(\`repay \${name}\`, () => console.log("paid", name));
+});
+await payrolls.retry(id);
+`,
+    ],
+    ["const { calls } = await offers.retry(", "const { calls, plan } = await offers.retry("],
+    ['offers.retry(id, { from: "price" });', 'offers.retry(id, { from: "price", plan: plan! });'],
   ],
 };
 
