@@ -94,7 +94,6 @@ const testFiles = [
   ["unit-transfer-", "test/values/cluster.test.ts"],
   ["unit-undo-", "test/client/workflows/cancel.test.ts"],
   ["unit-value-", "test/values/parts.test.ts"],
-  ["workflow-rewind-keeps-", "test/client/workflows/retry/going-back.test.ts"],
   ["workflow-", "test/client/workflows/random/random.test.ts"],
 ] as const;
 
