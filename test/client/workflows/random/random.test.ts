@@ -74,15 +74,16 @@ test("output, tasks and going back are interrupted at every write", async () => 
   await playRound((play) => playSeed(1, play, program, [0]));
 });
 
-test("going back to a scope that a retry has begun again also skips the stops within it", () =>
-  playRound(async (play) => {
+test("going back to a scope that a retry has begun again also skips the stops within it", async () => {
+  await playRound(async (play) => {
     const inner: Program = { is: "scope", name: "b", ms: 5, body: sleep(150) };
     const program: Program = { is: "scope", name: "a", ms: 75, body: caught(inner, sleep(3_000)) };
     const script = [[190, "go back"]] as const;
     const { runs } = await play({ program, script, atWrites: new Map(), gapMs: 0 });
     const ends = [...runs.values()].flatMap(({ lives }) => lives.flatMap((life) => life.ends));
     assert.deepEqual(pluck(ends.slice(0, 3), "next"), ["failed", "failed", "rewind"]);
-  }));
+  });
+});
 
 const playGoingBack = (program: Program, script: Plan["script"]) =>
   playRound(async (play) => {
