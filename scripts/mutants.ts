@@ -76,6 +76,8 @@ const testFiles = [
   ["postgres-failover-", "test/processes/postgres/postgres-failover.test.ts"],
   ["postgres-", "test/processes/postgres/postgres.test.ts"],
   ["reader-", "test/node/database/inbox-reader.test.ts"],
+  ["unit-answer-", "test/client/workflows/retry/refusals.test.ts"],
+  ["unit-fallback-", "test/client/workflows/retry/going-back.test.ts"],
   ["unit-last-copy-", "test/cluster/last-copy.test.ts"],
   ["unit-live-range-", "test/node/database/value-compactor.test.ts"],
   ["unit-memory-", "test/node/memory-limit.test.ts"],

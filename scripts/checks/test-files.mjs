@@ -102,21 +102,21 @@ export const quickProcessSuites = filesOf(`
  * prints each file's time.
  */
 export const slowUnitFiles = filesOf(`
-  changes cli/commands/member-removal cli/commands/verify-documents
-  cli/commands/verify-start cli/repl/routing client/attempts client/clocks client/deploys
-  client/documents/document-reconnect client/documents/documents client/full-node
-  client/http/reclaim client/isolation client/living-workers client/lost-partition client/lost-reads
-  client/one-partition client/queues/dead-tasks client/queues/failures client/queues/health
-  client/queues/keys client/queues/prefetch client/queues/tasks client/queues/workers client/reclaim
-  client/reconnect client/resp/routing client/resp/worker-rounds client/sessions/lifecycle
+  changes cli/commands/member-removal cli/commands/verify-documents cli/commands/verify-start
+  cli/repl/routing client/attempts client/clocks client/deploys client/documents/document-reconnect
+  client/documents/documents client/full-node client/http/reclaim client/isolation
+  client/living-workers client/lost-partition client/lost-reads client/one-partition
+  client/queues/dead-tasks client/queues/failures client/queues/health client/queues/keys
+  client/queues/prefetch client/queues/tasks client/queues/workers client/reclaim client/reconnect
+  client/resp/routing client/resp/worker-rounds client/sessions/lifecycle
   client/sessions/session-signals client/stop client/stop-wait client/traced-caller
   client/true-values client/workflows/batches client/workflows/busy-workers
   client/workflows/cache/long-histories client/workflows/children client/workflows/conversations
   client/workflows/full-node client/workflows/full-queue client/workflows/history-limits
   client/workflows/inferred-types client/workflows/isolation client/workflows/leftovers
   client/workflows/list client/workflows/map-limits client/workflows/map-views
-  client/workflows/questions/ways client/workflows/random/random client/workflows/retry/exhausted
-  client/workflows/retry/retry client/workflows/retry/retry-maps client/workflows/spread
+  client/workflows/questions/ways client/workflows/random/random client/workflows/retry/continuing
+  client/workflows/retry/exhausted client/workflows/retry/reactions client/workflows/spread
   client/workflows/task-stops client/workflows/tasks client/workflows/versions client/workflows/ways
   client/write-order-faults client/wrong-values cluster/failover cluster/full-majority
   cluster/joining/joining cluster/joining/restore-meeting cluster/last-copy cluster/links/relay

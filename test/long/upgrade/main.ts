@@ -278,12 +278,12 @@ async function assertRollsBack(backup: string, tag: string, config: string): Pro
 }
 
 console.log(`the released manual: All held: ${await assertManualHolds(release)} programs`);
-for (const [main, count] of Object.entries({
+for (const [script, count] of Object.entries({
   "ledger-main.ts": 500,
   "ledger-retries-main.ts": 100,
 })) {
   const programs = ["--seed", String(randomInt(2 ** 30)), "--programs", String(count)];
-  const ledger = [join(import.meta.dirname, main), "--release", release, ...programs];
+  const ledger = [join(import.meta.dirname, script), "--release", release, ...programs];
   execFileSync(process.execPath, ledger, { stdio: "inherit" });
 }
 console.log(

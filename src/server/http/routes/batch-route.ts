@@ -74,7 +74,7 @@ export function batchRoute(requests: Requests): Route {
         },
       },
     },
-    errors: [...formErrors, "CROSSSLOT", "EXECABORT", "TOOLARGE"],
+    errors: [...formErrors, "CROSSSLOT", "EXECABORT", "NOTSUPPORTED", "TOOLARGE"],
     handle: async (call) => {
       const asked = requestsOf(call);
       const context = { owner: detached, requestId: call.requestId };
