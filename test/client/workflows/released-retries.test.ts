@@ -123,7 +123,7 @@ test("a run fails before a second call of a kept name could get the outcome of t
     for (const name of ["ann", "bob"]) await ctx.step("audit", () => done.push(name));
   });
   await opened.world.clock.advance("1m");
-  const { state, error } = await opened.runs.get("r");
+  const { state, error: failure } = await opened.runs.get("r");
   assert.deepEqual([state, ...done], ["failed"]);
-  assert.match(String(error?.message), /has matched step "audit" by its name/);
+  assert.match(String(failure?.message), /has matched step "audit" by its name/);
 });

@@ -13,7 +13,9 @@ import { pathToFileURL } from "node:url";
 import { parseArgs } from "node:util";
 import type { Evidence } from "../../../simulator/ledger/evidence.ts";
 import { pick } from "../../../simulator/draws.ts";
-import type { Plan } from "../../../simulator/ledger/program.ts";
+import type * as checks from "../../../simulator/ledger/ledger-check.ts";
+import type * as programs from "../../../simulator/ledger/program.ts";
+import type * as runs from "../../../simulator/ledger/unfolded-run.ts";
 import { must } from "../../../src/base/assert.ts";
 import { TrubaError } from "../../../src/base/errors.ts";
 import { MemoryFileSystem } from "../../../src/base/files/memory-file-system.ts";
@@ -23,12 +25,14 @@ import { chance } from "../../../src/base/random.ts";
 import { SeededRandom } from "../../../src/base/seeded-random.ts";
 import { delay } from "../../../src/base/time/clock.ts";
 import { VirtualClock } from "../../../src/base/time/virtual-clock.ts";
+import type * as library from "../../../src/client/truba.ts";
 import { LocalChannel } from "../../../src/node/local-channel.ts";
 import type { Channel } from "../../../src/protocol/channel.ts";
 import type { RetriedCall } from "../../../src/protocol/results/workflow-results.ts";
 import type { RequestOf } from "../../../src/protocol/verbs/requests.ts";
 import { isFinished } from "../../../src/protocol/verbs/workflow-fields.ts";
-import { keepAlive } from "../../support/node-builder.ts";
+import type * as workers from "../../client/workflows/random/random-process.ts";
+import * as nodes from "../../support/node-builder.ts";
 
 const { values } = parseArgs({
   options: {
@@ -43,21 +47,13 @@ async function load(root: string) {
   const from = async <Module>(path: string) =>
     (await import(pathToFileURL(join(root, path)).href)) as Module;
   return {
-    ...(await from<typeof import("../../../src/client/truba.ts")>("src/client/truba.ts")),
+    ...(await from<typeof library>("src/client/truba.ts")),
     ...(await from<{ LocalChannel: typeof LocalChannel }>("src/node/local-channel.ts")),
-    ...(await from<typeof import("../../support/node-builder.ts")>("test/support/node-builder.ts")),
-    ...(await from<typeof import("../../client/workflows/random/random-process.ts")>(
-      "test/client/workflows/random/random-process.ts",
-    )),
-    ...(await from<typeof import("../../../simulator/ledger/ledger-check.ts")>(
-      "simulator/ledger/ledger-check.ts",
-    )),
-    ...(await from<typeof import("../../../simulator/ledger/unfolded-run.ts")>(
-      "simulator/ledger/unfolded-run.ts",
-    )),
-    ...(await from<typeof import("../../../simulator/ledger/program.ts")>(
-      "simulator/ledger/program.ts",
-    )),
+    ...(await from<typeof nodes>("test/support/node-builder.ts")),
+    ...(await from<typeof workers>("test/client/workflows/random/random-process.ts")),
+    ...(await from<typeof checks>("simulator/ledger/ledger-check.ts")),
+    ...(await from<typeof runs>("simulator/ledger/unfolded-run.ts")),
+    ...(await from<typeof programs>("simulator/ledger/program.ts")),
   };
 }
 
@@ -75,7 +71,9 @@ const crashesMaxCount = 4;
 type Retry = RequestOf<"workflow.retry"> & { readonly only?: string; readonly force?: boolean };
 
 /** Resolves with the story, and with the last retry before the upgrade if its run was unfinished. */
-async function play(plan: Plan): Promise<{ evidence: Evidence; retry: Retry | undefined }> {
+async function play(
+  plan: programs.Plan,
+): Promise<{ evidence: Evidence; retry: Retry | undefined }> {
   const clock = new VirtualClock();
   const files = new MemoryFileSystem();
   const random = new SeededRandom(plan.seed + 2);
@@ -86,7 +84,7 @@ async function play(plan: Plan): Promise<{ evidence: Evidence; retry: Retry | un
   let node = await version.openNode({ clock, files });
   let channel: Channel = new version.LocalChannel(node, clock, () => Promise.resolve());
   let crashesCount = 0;
-  let killWorker = (): void => {};
+  let killWorker: (() => void) | undefined;
   let lastRetry: Retry | undefined;
 
   const startWorker = (): void => {
@@ -98,7 +96,7 @@ async function play(plan: Plan): Promise<{ evidence: Evidence; retry: Retry | un
         return send().finally(() => {
           if (worker.isDead) return;
           crashesCount++;
-          killWorker();
+          killWorker?.();
           startWorker();
         });
       },
@@ -116,7 +114,7 @@ async function play(plan: Plan): Promise<{ evidence: Evidence; retry: Retry | un
 
   const upgrade = async (retry: Retry): Promise<void> => {
     await delay(clock, pick(random, [0, 0, 5, 20, 60]));
-    killWorker();
+    killWorker?.();
     if (!isFinished(await channel.call("workflow.get", retry))) lastRetry = retry;
     await version.stopNode(node);
     version = current;
@@ -147,19 +145,19 @@ async function play(plan: Plan): Promise<{ evidence: Evidence; retry: Retry | un
       return { ...dryRun, calls: await withNewChildren(dryRun.calls) };
     return channel.call(verb, dryRun.plan ? { ...request, plan: dryRun.plan } : request, options);
   };
+  const stepsOf = async (id: string) =>
+    (await released.unfoldedRun(db.workflows("ledger"), id)).steps ?? [];
   /** The release lists the calls of a child that a new run replaces, and its judges expect that. */
   const withNewChildren = async (listed: readonly RetriedCall[]): Promise<RetriedCall[]> => {
     const calls = [...listed];
-    const stepsOf = async (id: string) =>
-      (await released.unfoldedRun(db.workflows("ledger"), id)).steps ?? [];
     for (const { workflow, id, type, name, key } of calls) {
       if (type !== "child" || key !== "new") continue;
       const child = (await stepsOf(id)).findLast((each) => each.name === name && each.child)?.child;
       for (const step of child ? await stepsOf(child.id) : []) {
         if (!["step", "task", "atomic", "child"].includes(step.type)) continue;
         const state = step.state === "done" ? "done" : "open";
-        const call = { workflow, id: child?.id, type: step.type, name: step.name, state };
-        calls.push({ ...call, effect: "repeat", key } as RetriedCall);
+        const listing = { workflow, id: child?.id, type: step.type, name: step.name, state };
+        calls.push({ ...listing, effect: "repeat", key } as RetriedCall);
       }
     }
     return calls;
@@ -184,7 +182,7 @@ async function play(plan: Plan): Promise<{ evidence: Evidence; retry: Retry | un
     const advanced = clock.advance(500 + clock.monotonicMs() / 4);
     evidence = await Promise.race([played, advanced]).finally(() => advanced);
   }
-  killWorker();
+  killWorker?.();
   await version.stopNode(node);
   return { evidence, retry: lastRetry };
 
@@ -200,7 +198,7 @@ async function play(plan: Plan): Promise<{ evidence: Evidence; retry: Retry | un
   }
 }
 
-using _ = keepAlive();
+using _ = nodes.keepAlive();
 const counts = { only: 0, from: 0, plain: 0 };
 let seed = Number(values.seed);
 for (; counts.only + counts.from + counts.plain < Number(values.programs); seed++) {

@@ -34,7 +34,7 @@ await payrolls.retry(id);
 `,
     ],
     ["const { calls } = await offers.retry(", "const { calls, plan } = await offers.retry("],
-    ['offers.retry(id, { from: "price" });', 'offers.retry(id, { from: "price", plan: plan! });'],
+    ['offers.retry(id, { from: "price" });', 'offers.retry(id, { from: "price", plan });'],
   ],
 };
 

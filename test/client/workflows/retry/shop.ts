@@ -107,7 +107,7 @@ export async function shop(definition?: WorkflowDefinition) {
     retry: () => w.runs.retry("r").then(() => w.after("1m")),
     cancel: () => w.runs.cancel("r").then(() => w.after("1m")),
     async goBack(from: string) {
-      const { plan = "" } = await w.runs.retry("r", { from, dryRun: true });
+      const { plan } = await w.runs.retry("r", { from, dryRun: true });
       await w.runs.retry("r", { from, plan });
       return w.after("1m");
     },
