@@ -123,7 +123,7 @@ suite("finished runs on disk", () => {
     assert.equal(world.status.damaged, 0);
   });
 
-  test("a dry run lists the calls of finished descendants, or warns that it cannot", async () => {
+  test("a dry run lists a finished child without reading its history", async () => {
     const world = await ValueWorld.open();
     const tree = workflow("tree");
     const runs = libraryOf(world).workflows(tree);
@@ -138,14 +138,12 @@ suite("finished runs on disk", () => {
     const before = await dryRun();
     assert.deepEqual(
       before.calls.map(({ name }) => name),
-      ["inner", "inner", "pay"],
+      ["inner"],
     );
     await offload(world);
     assert.deepEqual(await dryRun(), before);
     damage(world, '"pay"');
-    const { calls, warning } = await dryRun();
-    assert.equal(calls.length, 2);
-    assert.match(String(warning), /not listed, because a value of run .* is damaged/);
+    assert.deepEqual(await dryRun(), before);
   });
 
   test("a wiped member gets them with its checkpoint, and one short disk of three drops none", async () => {

@@ -216,7 +216,6 @@ export class SessionLifecycle {
 
   /** Stores a session for its owner. `reason` replaces the last error; empty if nothing failed. */
   store(session: SessionRow, afterMs: number, reason: string, moment: Moment): SessionOutcome {
-    this.#noteInterruption(session);
     if (afterMs === notHandled) return this.release(session, moment);
     const { notes, kinds } = this.#tables;
     notes.interruptLosses(session.number);

@@ -439,7 +439,10 @@ export class SessionMachine implements TimedMachine, Holder {
     if (held === undefined) return fenced(session, epoch);
     const endsDelivery =
       code === operationCodes.sessionStore || code === operationCodes.sessionTurn;
-    if (isRun && endsDelivery) return this.#life.release(held, moment);
+    if (isRun && endsDelivery) {
+      this.#tables.runs().interrupted(held.number);
+      return this.#life.release(held, moment);
+    }
     const outcome = this.#applyAsOwner(operation, held, moment);
     return outcome.kind === "session" ? this.#withSignals(outcome, held) : outcome;
   }
