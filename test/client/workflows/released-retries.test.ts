@@ -98,6 +98,31 @@ test("a task is pushed again if only has kept a push whose reply an earlier retr
   assert.deepEqual([(await runs.get("r")).state, ...keys], ["done", "key"]);
 });
 
+for (const request of [{}, { from: "charge" }])
+  test(`the dry run ${JSON.stringify(request)} does not promise its key to a failed step that only has kept`, async () => {
+    const events = [
+      event("step", "quote", { event: "done", cause: -1, value: 10 }),
+      event("step", "charge", { event: "error", error, cause: 0 }),
+      only({ place: 0, skips: [0, 1], keeps: [1], named: ["step 1 quote"] }),
+    ];
+    const keys: string[] = [];
+    await using opened = await upgraded(events, async (ctx) => {
+      await ctx.step("quote", () => 11);
+      await ctx.step("charge", ({ key }) => void keys.push(key));
+    });
+    const { runs, world } = opened;
+    await world.clock.advance("1m");
+    const { calls, warning } = await runs.retry("r", { ...request, dryRun: true });
+    await runs.retry("r", request);
+    await world.clock.advance("1m");
+    assert.match(keys.join(), /^[^,]*\.charge\.1-\d$/, "the key is new");
+    assert.deepEqual(
+      calls.map(({ name, key }) => [name, key]),
+      [["charge", undefined]],
+    );
+    assert.match(String(warning), /"charge" may get a new key/);
+  });
+
 for (const [price, suffix] of [
   [10, ""],
   [11, "-1"],

@@ -70,6 +70,11 @@ const crashesMaxCount = 4;
 
 type Retry = RequestOf<"workflow.retry"> & { readonly only?: string; readonly force?: boolean };
 
+function inWordsOfRelease(call: RetriedCall): RetriedCall {
+  const isUnsure = ["step", "task"].includes(call.type) && call.key === undefined;
+  return isUnsure ? ({ ...call, key: "newIfChanged" } as unknown as RetriedCall) : call;
+}
+
 /** Resolves with the story, and with the last retry before the upgrade if its run was unfinished. */
 async function play(
   plan: programs.Plan,
@@ -141,8 +146,13 @@ async function play(
     if (retry.only !== undefined) throw new TrubaError("BADVALUE", "only is not an option");
     const request = without(retry, "force");
     const dryRun = await channel.call("workflow.dryrun", request);
-    if (verb === "workflow.dryrun")
-      return { ...dryRun, calls: await withNewChildren(dryRun.calls) };
+    if (verb === "workflow.dryrun") {
+      // The judges take a retry for instant, but one that finishes the upgrade is sent again later.
+      if (retry.from !== undefined) await node.upgrade.finish();
+      const calls = await withNewChildren(dryRun.calls.map(inWordsOfRelease));
+      const warning = dryRun.warning?.replace(/^its parent/, "its parent has gone on, and");
+      return { ...dryRun, calls, warning };
+    }
     return channel.call(verb, dryRun.plan ? { ...request, plan: dryRun.plan } : request, options);
   };
   const stepsOf = async (id: string) =>

@@ -69,6 +69,8 @@ export class CallGraph {
   readonly #byKey = new Map<string, GraphCall>();
   #byLabel: Map<string, GraphCall[]> | undefined;
   readonly #sharedNames = new Set<string>();
+  /** The place of the last `only` or `from` of a version up to 0.8.0, or -1. */
+  readonly #releasedRewindAt: number;
 
   constructor(events: readonly HistoryEvent[]) {
     const last = events.at(-1);
@@ -76,6 +78,9 @@ export class CallGraph {
       last?.event === "failed" ? events.slice(0, -1) : events,
     );
     this.events = events;
+    this.#releasedRewindAt = events.findLastIndex(
+      (event) => event.event === "rewind" && !event.byOrder,
+    );
     this.maps = new RunMaps(events);
     this.#order = this.#applied = [...applied.keys()];
     this.kept = new Set(kept.keys());
@@ -178,6 +183,11 @@ export class CallGraph {
         this.byKey(latest?.scope) ?? this.byKey(this.maps.mapOf(latest?.scope ?? "")) ?? call,
       );
     return [...scopes].slice(1);
+  }
+
+  /** The worker renews such a call if a retry up to 0.8.0 has changed an earlier result. */
+  mayBeRenewed({ type, places }: GraphCall): boolean {
+    return (type === "step" || type === "task") && must(places.at(-1)) < this.#releasedRewindAt;
   }
 
   /** Whether another call has the same type and name, so that only their order distinguishes them. */
