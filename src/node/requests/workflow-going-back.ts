@@ -1,7 +1,7 @@
 /** Takes a run back: a read plans the cut, and one write appends it if the run is unchanged. */
 import { TrubaError } from "../../base/errors.ts";
-import { maxLevel } from "../../base/feature-level.ts";
 import { type Outcome, outcomeOf } from "../../machines/outcome.ts";
+import { supports } from "../../machines/rule-levels.ts";
 import { cutOperation } from "../../machines/workflows/retry/cut.ts";
 import type { Operation } from "../../machines/operation.ts";
 import type { RequestOf } from "../../protocol/verbs/requests.ts";
@@ -21,7 +21,7 @@ export async function goBack(
     return await submit(cutOperation(request, await route.query("runs.cut", request)));
   } catch (error) {
     // Below its level no such request has an outcome, and a refused one must not finish the upgrade.
-    const mayHaveOutcome = requestId !== undefined && route.level >= maxLevel;
+    const mayHaveOutcome = requestId !== undefined && supports(route.level, "retriesByOrder");
     if (!mayHaveOutcome || !(error instanceof TrubaError) || error.retryable)
       return outcomeOf(error);
     // The first attempt of this request may have changed the run, and so caused the refusal (P3).

@@ -118,7 +118,7 @@ export function writeRecord(writer: OperationWriter, bytes: Buffer, isSummary: b
   writer.bytesOf(bytes);
 }
 
-/** Takes the values of a part's references. Without those of large records, it returns summaries. */
+/** Takes the values of a part's references. */
 export function recordsOfPart({ isSliced }: HistoryPart, values: readonly Buffer[]): Buffer[] {
   if (isSliced) return [Buffer.concat(values)];
   const part = must(values[0]);
@@ -127,8 +127,7 @@ export function recordsOfPart({ isSliced }: HistoryPart, values: readonly Buffer
     const header = part.readUInt32LE(at);
     const start = at + recordHeaderBytes;
     at = start + (header % summaryFlag);
-    const whole = header >= summaryFlag ? values[large++] : undefined;
-    records.push(whole ?? part.subarray(start, at));
+    records.push(header >= summaryFlag ? must(values[large++]) : part.subarray(start, at));
   }
   return records;
 }
